@@ -37,7 +37,7 @@ export interface RunningWorker extends AsyncDisposable {
 
 /** One incarnation of a worker. */
 export interface Life extends RunningWorker {
-  /** This life ended so that a new one can start. */
+  /** This incarnation ended so that a new one can start. */
   readonly restarts: boolean;
 }
 

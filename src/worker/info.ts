@@ -11,7 +11,9 @@ import { limitSlots, type SlotLimits } from "./open-files.ts";
 import { labelsOf, type WorkerOptions } from "./options.ts";
 import { processInfo } from "./process-info.ts";
 
-/** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
+/**
+ * The default is enough for tasks that need a fraction of a processor, and never limits the capacity set by `--cpus`.
+ */
 function slotsWantedBy(options: WorkerOptions, amounts: Amounts): number {
   const byCores = availableParallelism() * limits.slotsPerCore;
   return options.slotsMax ?? Math.max(limits.slotsLeast, byCores, slotsOfferedBy(options, amounts));

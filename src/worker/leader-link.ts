@@ -118,7 +118,7 @@ export class LeaderLink implements AsyncDisposable {
     if (url !== undefined) this.#o.onRegistered(url);
   }
 
-  /** Tells the leader that nothing runs here anymore, and closes the sessions after `ms`. */
+  /** Notifies the leader that nothing runs here anymore, and closes the sessions after `ms`. */
   async sayGoodbye(reason: string, ms: number): Promise<void> {
     this.sessions.dialNoMore();
     this.#agent?.goodbye(reason);

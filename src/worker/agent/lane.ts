@@ -31,7 +31,7 @@ export class Lane {
   /** The slot stops after one attempt. */
   isSingleUse = false;
   waiting: AssignedAttempt[] = [];
-  /** Attempts that have run, and whose results are being copied. They hold no amounts (N2). */
+  /** Attempts that have run, and whose results are being copied. They hold no resources (N2). */
   readonly copying: AssignedAttempt[] = [];
   /** Aborts the input fetch of the waiting attempt. */
   cancelInput: (() => void) | undefined;
@@ -41,7 +41,7 @@ export class Lane {
   gaveUp = false;
   /** The slot has finished an attempt, so it is known to work. */
   proven = false;
-  /** The amounts that the lane holds, or undefined while it has no attempts. */
+  /** The resources that the lane holds, or undefined while it has no attempts. */
   holds: NeedList | undefined;
   /** The attempt that waits for a child. The lane lends the cpu and memory in `holds` meanwhile. */
   sleeper: AssignedAttempt | undefined;
@@ -85,13 +85,16 @@ export class Lane {
     return this.#given;
   }
 
-  /** Whether the slot would make this job wait for the copies of another job's results, or for a store that fails. */
+  /** Whether this job would wait in the slot, behind copies of another job's results or behind a failing store. */
   wouldHoldUp(job: WorkerJob): boolean {
     if (this.copying.length < uploadsMax) return false;
     return this.#stalled > 0 || this.copying.some(({ owner }) => owner !== job);
   }
 
-  /** Notes whether a result waits for a store that fails. What waits in a full slot would hold the amounts needlessly. */
+  /**
+   * Records whether a result is waiting for a failing store. Attempts queued in a full slot would hold resources
+   * needlessly.
+   */
   stall(given: SlotAttempt, on: boolean): void {
     this.#stalled += on ? 1 : -1;
     this.slot?.stall?.(given, on);
@@ -178,15 +181,15 @@ export class Lane {
  */
 export interface AssignedAttempt extends SlotAttempt {
   readonly owner: WorkerJob;
-  /** The part of `laneFull` that its expected run time takes. */
+  /** The attempt's expected run time, as a share of `laneFull`. */
   readonly weight: number;
   readonly suspectPerSlot: number | undefined;
   /** The slot reported that the attempt is running. */
   started: boolean;
-  /** Its activity that the leader has not been told of. */
+  /** Activity that has not been reported to the leader yet. */
   hasPrinted: boolean;
   hasAdvanced: boolean;
-  /** The number of its slot's waits for the worker to fetch or store data. */
+  /** The number of transfers (fetches or stores by the worker) that its slot is waiting for. */
   transfers: number;
   /** If the slot drops the attempt, it returns to the leader instead of the queue. */
   recalled: boolean;
@@ -260,7 +263,7 @@ const unresolvedReasons = {
   "too large": endReasons.badInput,
 };
 
-/** The outcome of an attempt whose stored input could not be had. */
+/** The outcome of an attempt whose stored input could not be fetched. */
 export function unresolvedOutcome(
   given: SlotAttempt,
   resolved: Exclude<ResolvedInput, { kind: "input" }>,

@@ -56,7 +56,7 @@ const stuckMs = 50;
 export class SlotLanes {
   readonly #o: LanesOptions;
   readonly #pool: LanePool;
-  /** The lanes with results that are being copied. The pool may have let go of them. */
+  /** The lanes with results that are being copied. The pool may already have released these lanes. */
   readonly #copying = new Set<Lane>();
   #dispatching = false;
   #watchTimer: CancelTimer | undefined;
@@ -169,8 +169,8 @@ export class SlotLanes {
   }
 
   /**
-   * Members wait for each other, so each gets a slot of its own, even while other tasks fill all slots. A gang
-   * that exceeds the limit by itself can never run here.
+   * The members of a gang wait for each other, so each gets its own slot, even while other tasks fill all slots. A gang
+   * that alone exceeds the slot limit can never run here.
    */
   #placeMember(job: WorkerJob, reference: boolean): boolean {
     const { orders, room, slotsMax, events } = this.#o;
@@ -190,7 +190,10 @@ export class SlotLanes {
     return lane !== undefined;
   }
 
-  /** Starts the attempt whether it fits or not. It could wait forever in the queue, so it returns if it cannot start. */
+  /**
+   * Starts the attempt whether it fits or not. If it cannot start, it is returned to the leader, because it could wait
+   * forever in the queue.
+   */
   borrow(attempt: AssignedAttempt): void {
     const { owner: job, input } = attempt;
     // If its slot drops it, it then goes back to the leader instead of into the queue.
@@ -210,7 +213,7 @@ export class SlotLanes {
     this.#pass(lane);
   }
 
-  /** Fetches the input of the lane's single waiting attempt. The lane holds its amounts meanwhile. */
+  /** Fetches the input of the lane's single waiting attempt. The lane holds its resources meanwhile. */
   #resolve(lane: Lane): void {
     const attempt = lane.waiting[0];
     if (!attempt) return;
@@ -385,11 +388,11 @@ export class SlotLanes {
     for (const lane of this.#pool.all) this.#recallFrom(lane, Number.POSITIVE_INFINITY);
   }
 
-  /** The slot gives back all that waits in it. Attempts that were not recalled go to the front of the queue. */
+  /** The slot drops all of its unstarted attempts. Those that were not recalled go to the front of the queue. */
   #recallFrom(lane: Lane, count: number, job?: WorkerJob): number {
     const isWanted = ({ owner, recalled, cancelCode }: AssignedAttempt) =>
       (job === undefined || owner === job) && !recalled && cancelCode === undefined;
-    // Only a lane that has no other attempt keeps one waiting.
+    // An attempt stays in `waiting` only if its lane has no other attempt.
     if (lane.waiting.some(isWanted)) {
       const unstarted = lane.takeWaiting();
       for (const attempt of unstarted) this.#o.events.returned(attempt);

@@ -1,11 +1,11 @@
 // Carries out the leader's orders about sleeping attempts. An attempt that waits for a child sleeps, and
 // other attempts may use its cpu and memory (F5).
 //
-// - Only an attempt that a slot has can sleep, and it wakes by itself when it ends. So an order that is late
-//   or repeated changes nothing.
+// - Only an attempt that is in a slot can sleep, and it wakes automatically when it ends. A late or duplicate order
+//   therefore changes nothing.
 // - Nothing waits in the slot of a sleeper, which may sleep for days.
-// - The queue starts strictly in order, and the children are at its end. So attempts that were sent ahead go
-//   back to the leader if they would block the children, or would only add to a crowd of sleepers.
+// - The queue starts strictly in order, and the children are at its end. So attempts that were sent ahead go back to
+//   the leader if they would block the children, or if too many attempts of their task are already asleep.
 
 import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import type { AttemptRange } from "../../protocol/messages.ts";
@@ -72,8 +72,8 @@ export class ResourceLender {
   }
 
   /**
-   * Moves the queued attempts that must not wait here to `returned`, and says whether there were any. Call it
-   * after all that fits has started, so that a child of the same definition as its parent is left alone.
+   * Moves the queued attempts that must not wait here to `returned`, and returns whether there were any. Call it after
+   * starting every attempt that fits, so that a child with the same task definition as its parent is not returned.
    */
   clearQueue(returned: RangeList): boolean {
     const { orders, pool, room } = this.#o;
@@ -91,7 +91,10 @@ export class ResourceLender {
     return orders.size < before;
   }
 
-  /** The leader stops at the same point (F8), but it has sent these attempts before it knew. */
+  /**
+   * The leader applies the same limit on sleepers (F8), but it sent these attempts before it knew that the limit was
+   * reached.
+   */
   #isCrowded(job: WorkerJob): boolean {
     const { pool, shared } = this.#o;
     const lanes = [...pool.asleep].filter((one) => one.sleeper?.owner.profile === job.profile);

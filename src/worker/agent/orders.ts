@@ -1,8 +1,8 @@
 // The queue of attempts that wait for a slot, in the order sent. It stores whole ranges. An attempt becomes
 // an object only when it is assigned to a slot.
 //
-// The members of gangs go first. The leader has booked room for them, which attempts that were sent ahead would
-// otherwise take, while the rest of the gang waits.
+// The members of gangs go first. Otherwise attempts that were sent ahead would take the capacity that the leader has
+// booked for a member, while the rest of its gang waits.
 
 import { isReferenceLine, splitLines } from "../../protocol/lines.ts";
 import type { AttemptRange, StartRange } from "../../protocol/messages.ts";

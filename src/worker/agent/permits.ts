@@ -1,16 +1,19 @@
 // The permits of a hosted worker's attempts (protocol/apps/permits.ts). The leader counts them in the same way. An
-// attempt waits here if it was sent ahead, if its order has crossed a lowered limit, or if an attempt that the leader
-// has given up still runs. It then holds up no attempt of other permits.
+// attempt waits here if it was sent ahead, if the limit was lowered while its order was in transit, or if an attempt
+// that the leader has abandoned is still running. It never blocks attempts that need a different kind of permit.
 
 import { permitsFor } from "../../protocol/apps/permits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
 
-/** More than any worker has permits. */
+/** A count that exceeds the permits of any worker. */
 const everyAttempt = 2 ** 30;
 const noNeeds = { amounts: {}, required: {}, preferred: {} };
 
-/** Describes a job so that the agent puts it into the one shared slot of a hosted worker, and books no amounts. */
+/**
+ * Rewrites a job's descriptor so that the agent puts it into the hosted worker's single shared slot, and books no
+ * resources.
+ */
 export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
   const code = job.code.kind === "app" ? { kind: job.code.kind, app } : job.code;
   return { ...job, code, needs: noNeeds, perSlot: everyAttempt, depth: 0 };
@@ -18,7 +21,7 @@ export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
 
 export class PermitBookings<Attempt extends { readonly job: JobDescriptor }> {
   #limits: Hosted;
-  /** By the key of their permits, in the order sent. */
+  /** The waiting attempts, grouped by permit key, in the order sent. */
   readonly #waiting = new Map<string, Set<Attempt>>();
   /** The attempts that are awake, each with the key of its permit. */
   readonly #awake = new Map<Attempt, string>();

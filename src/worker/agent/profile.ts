@@ -5,11 +5,14 @@
 // tasks go in batches, because each handoff between processes costs 50 µs.
 
 const busyMicros = 10_000;
-/** The weight of that much work. Weights are integers, so their sums are exact. */
+/** The weight of a full lane, which is those 10 ms of work. Weights are integers, so their sums are exact. */
 export const laneFull = 2 ** 24;
 /** The slot's own cost per attempt, for parsing the input and writing the outcome. */
 const overheadMicros = 4;
-/** Waking a second slot, and reporting for it, costs a good part of this. So less work is not split. */
+/**
+ * Less work than this is not split between slots, because waking a second slot and reporting for it would cost a large
+ * part of the time.
+ */
 const splitMicros = 1_000;
 /** Bounds the cost of taking attempts back from a slot. */
 const depthMax = 2_048;
@@ -50,7 +53,7 @@ export class Profile {
   }
 }
 
-/** Sums up the run times in a batch of outcomes. Neighbours of the same kind count as one measurement. */
+/** Sums up the run times in a batch of outcomes. Consecutive outcomes of the same kind count as one measurement. */
 export class RunTimes {
   #profile: Profile | undefined;
   #micros = 0;

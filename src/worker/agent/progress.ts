@@ -1,6 +1,6 @@
-// Sends informational updates: started attempts, task progress, long steps, and the worker's load. They are
-// not journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task.
-// The attempts that are active in other ways are listed only with the periodic load, so short attempts never are.
+// Sends informational updates: started attempts, task progress, long steps, and the worker's load. They are not
+// journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task. Other activity of
+// an attempt is sent only with the periodic load report, so short attempts cause no such traffic.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
@@ -12,7 +12,9 @@ import { RangeList } from "../reports/ranges.ts";
 const frameMs = 100;
 const taskMs = 250;
 const loadMs = 5_000;
-/** A resting worker sends its load with the first response after this time. The leader believes it for 15 s. */
+/**
+ * An idle worker sends its load with the first response after this time. The leader treats a load as valid for 15 s.
+ */
 const restingLoadMs = 7_500;
 /** The maximum number of tracked tasks. Notices for further tasks are dropped. */
 const tasksMax = 10_000;
@@ -73,7 +75,9 @@ export class ProgressHints {
     this.#reportLoadIn(0);
   }
 
-  /** The leader asks again within `periodMs`. The load travels with a response, so that it needs no wake-up of its own. */
+  /**
+   * The leader pings again within `periodMs`. The load is piggybacked on a response, so that it needs no extra wake-up.
+   */
   rest(periodMs: number): void {
     if (!this.#loadTimer) return;
     this.#hasRested = true;

@@ -1,10 +1,10 @@
 // The replicas on this worker. A replica is an attempt with a slot of its own, and it ends only when it is
 // cancelled or fails.
 //
-// - Replicas take their amounts from the same resources as lanes, and they go first. No limit on slots
-//   applies to them, and they are never recalled.
-// - An outcome is reported only when the slot has exited. So a successor never meets the processes of its
-//   predecessor, which matters for `--stop-first` and for a GPU.
+// - Replicas draw on the same resources as lanes, and take priority over them. No slot limit applies to replicas, and
+//   they are never recalled.
+// - An outcome is reported only when the slot has exited. So the processes of a replica never overlap with those of its
+//   successor, which matters for `--stop-first` and for a GPU.
 // - A replica that is not ready within `startMs` is cancelled with `notReady`.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -45,7 +45,7 @@ interface Replica {
   serving?: Serving;
   cpu?: number;
   cancelCode?: number;
-  /** It waits for the slot's exit. */
+  /** The outcome, which is withheld until the slot has exited. */
   outcome?: OutcomeItem;
 }
 
@@ -228,7 +228,7 @@ export class WorkerReplicas {
     }
   }
 
-  /** Whether the leader should get the list again. */
+  /** Whether the list of replicas must be sent to the leader again. */
   takeNews(): boolean {
     const hasNews = this.#hasNews;
     this.#hasNews = false;
@@ -253,12 +253,14 @@ export class WorkerReplicas {
 /** A server may keep working after its last response, so a planned stop gives it its drain time again (V8). */
 function graceMsOf({ job, serving }: Replica, code: number): number {
   const { killGraceMs, serves } = job.descriptor;
-  // One that hangs would only keep its successor from a GPU.
+  // A replica that hangs gets no extra time, because it would only keep its successor from using a GPU.
   const isPlanned = code === endReasons.unwanted.code && serving?.state === "ready";
   return Math.max(killGraceMs, isPlanned ? (serves?.drainMs ?? 0) : 0);
 }
 
-/** A server that ran without one of its secrets might let everybody in. */
+/**
+ * Returns why the replica must not start. A server that lacks one of its secrets might accept unauthenticated calls.
+ */
 function whyUnfit({ serves, unopened = [] }: JobDescriptor): string | undefined {
   if (unopened.length === 0) return undefined;
   const flags = unopened.map((name) => `--env ${name}`).join(" ");

@@ -3,8 +3,8 @@
 // A slot returns short functions in batches, but commands one by one. A report for each would cost the leader a commit
 // and the client a wakeup, which together take longer than the command.
 //
-// A success waits only while more of its job is queued on this worker. So it never delays the end of a job, and no slot
-// is idle for it. Any other outcome is reported immediately, along with those that were waiting.
+// A success is delayed only while more tasks of its job are queued on this worker. So the delay never postpones the end
+// of a job or leaves a slot idle. Any other outcome is reported immediately, along with the delayed successes.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";

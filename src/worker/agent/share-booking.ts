@@ -1,5 +1,5 @@
-// Books amounts for the attempts that can share slots (H2). It counts attempts and not processes, exactly as the
-// leader does. So whatever the leader has booked also fits here, however the attempts are spread.
+// Books resources for the attempts that can share slots (H2). It counts attempts and not processes, exactly as the
+// leader does. So whatever the leader has booked also fits here, however the attempts are spread over processes.
 
 import {
   countAwake,
@@ -40,7 +40,10 @@ export class ShareBookings {
     return Math.min(permitsInSlots(booking, perSlot), permitsInMemory(booking, perSlot, memory));
   }
 
-  /** How many attempts like the job's can start now: the open permits, or else those of one more slot. */
+  /**
+   * How many attempts of this job can start now: the free permits in booked slots, or else the permits of one more
+   * slot.
+   */
   permits(job: WorkerJob): number {
     const { room, pool } = this.#o;
     const open = this.openPermits(job);
@@ -48,7 +51,10 @@ export class ShareBookings {
     return room.fits(job.needs) && pool.hasFreeSlot ? (job.descriptor.perSlot ?? 1) : 0;
   }
 
-  /** Counts an attempt that starts or wakes, or with -1 one that ends or falls asleep. One that wakes may overdraw. */
+  /**
+   * Counts an attempt that starts or wakes (1), or that ends or falls asleep (-1). A waking attempt may exceed the
+   * capacity.
+   */
   count(job: WorkerJob, change: 1 | -1): void {
     const { room, pool } = this.#o;
     const booking = this.#bookings.get(job.shareKey) ?? { awake: new Map(), slots: 0 };

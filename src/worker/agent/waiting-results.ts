@@ -1,5 +1,5 @@
-// The attempts that have run, and whose results are not secured yet. The worker's load names them. While the store
-// fails, the leader answers with `lend`, and the attempt is then stalled (O15).
+// The attempts that have run, and whose results are not secured yet. The worker lists them in its load report. While
+// the store is failing, the leader responds with a `lend` order, which marks the attempt as stalled (O15).
 
 import { type AttemptRange, copyingMax, type WorkerLoad } from "../../protocol/messages.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
@@ -10,7 +10,7 @@ export class WaitingResults {
   readonly #stalled = new Map<SlotAttempt, Lane>();
   readonly #onNews: () => void;
 
-  /** `onNews` is called when the leader should not wait for the next regular load. */
+  /** `onNews` is called when the leader should be notified before the next periodic load report. */
   constructor(onNews: () => void) {
     this.#onNews = onNews;
   }
@@ -29,7 +29,9 @@ export class WaitingResults {
     }
   }
 
-  /** An order that ends the sleep was about a child, so the attempt is named again. */
+  /**
+   * An order that wakes the attempt refers to its wait for a child, so the attempt is listed in the load report again.
+   */
   lend(ranges: readonly AttemptRange[], on: boolean): void {
     for (const given of (on ? this.#copying : this.#stalled).keys()) {
       if (ranges.some((range) => isIn(range, given))) this.#stall(given, on);

@@ -4,7 +4,8 @@
 // The leader can start a drain and cancel it. A drain that the worker starts itself (on a signal) cannot be
 // cancelled. An unhealthy worker also returns unstarted attempts until it recovers, but it does not exit.
 //
-// A worker that exits also waits until the leader has relieved it of its blobs (B11), unless its disk is known to stay.
+// Before it exits, a worker also waits until its blobs have enough copies elsewhere (B11), unless its disk is known to
+// be persistent.
 //
 // Running replicas stay until the leader has started others and cancels them, or until the deadline.
 
@@ -27,7 +28,7 @@ export interface UnfinishedWork {
   readonly movedBytes: number;
   readonly hasLeader: boolean;
   readonly hasReplicas: boolean;
-  /** A slot has yet to say what became of a suspended function. */
+  /** A slot has not yet sent its follow-up report on a suspended function. */
   readonly owesFollowUps: boolean;
   /** A process of the app is cleaning up. It may still enqueue jobs, so the worker must stay registered. */
   readonly isAppStopping: boolean;
@@ -62,13 +63,16 @@ export interface DrainRequest {
 const leaveMs = 5_000;
 /** How many times it waits that long while a leader is connected. */
 const waitsMax = 6;
-/** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
+/**
+ * A slot responds immediately unless a task blocks it. Without its response, the leader wakes the suspended tasks
+ * later.
+ */
 const followUpsMs = 3_000;
 /** A leader confirms a drain within one commit. Without that, attempts that are still in transit count as lost. */
 const confirmationMs = 1_000;
-/** The leader needs a moment to confirm even existing copies, so a shorter grace period does not apply to them. */
+/** The leader needs some time to confirm even existing copies, so the wait for copies is never shorter than this. */
 const copiesMsMin = 3_000;
-/** A long grace period is for tasks. A hand-over that sends nothing for this long has no leader or no receiver. */
+/** A long grace period is meant for tasks. If no blob data moves for this long, there is no leader or no receiver. */
 const copiesStalledMs = 60_000;
 
 export class WorkerDrain {

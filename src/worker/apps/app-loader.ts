@@ -41,7 +41,7 @@ export class AppLoader {
   readonly #slots: SlotSettings;
   readonly #stopsEsbuild: boolean;
   readonly #app: WorkerApp;
-  /** The hash of the code for which the given version stands. */
+  /** The hash of the code at the first load. An explicitly given version refers to that code. */
   #firstHash: string | undefined;
 
   constructor(app: WorkerApp, slots: SlotSettings & { readonly ownsProcess?: boolean }) {
@@ -69,7 +69,7 @@ export class AppLoader {
     }
   }
 
-  /** The first load, after which the given version stands for this code. @throws SkeinError `app_failed` */
+  /** The first load, which binds an explicitly given version to this code. @throws SkeinError `app_failed` */
   async loadOrThrow(): Promise<LoadedApp> {
     const found = await this.load();
     if (found.kind === "failed") throw found.error;
@@ -113,14 +113,14 @@ export class AppLoader {
     return { kind: "loaded", manifest, files, launch: serving, enqueuesOnLoad };
   }
 
-  /** Adds what does not apply to the process that only describes the module. */
+  /** Adds the launch settings that apply to slots that run tasks, but not to the process that describes the module. */
   #serving(launch: AppLaunch): AppLaunch {
     const { graceMs = graceMsDefault, inspectPort, onOutput } = this.#app;
     const inspect = inspectPort === undefined ? [] : [`--inspect=127.0.0.1:${inspectPort}`];
     return { ...launch, nodeFlags: [...launch.nodeFlags, ...inspect], graceMs, onOutput };
   }
 
-  /** New code never runs under the name of the old, even if that name was given. */
+  /** Changed code never runs under the old version name, even if the user set that name explicitly. */
   #versionOf(hash: string): string {
     const given = this.#app.version;
     if (given === undefined) return hash;

@@ -29,7 +29,7 @@ export interface WorkerApp {
   readonly onOutput?: ((stream: "stdout" | "stderr", lines: Uint8Array) => void) | undefined;
 }
 
-/** The same with absolute paths and defaults. */
+/** A `WorkerApp` with absolute paths and with its defaults applied. */
 export interface AppPaths {
   readonly file: string;
   readonly dir: string;
@@ -37,7 +37,7 @@ export interface AppPaths {
   readonly envFiles: readonly string[];
 }
 
-/** A version gets a suffix when its files change, and masters must then still take it. */
+/** A version gets a suffix when its files change, and masters must still accept the longer name. */
 const versionPattern = /^[!-~]{1,128}$/;
 
 /** @throws SkeinError `usage` */

@@ -8,7 +8,7 @@
 //   unstarted attempts. Replicas and the running attempts of other jobs keep running.
 // - A module that fails to load does not fail any attempt. The worker stays unhealthy and retries. The exception is a
 //   task whose own memory limit is too small for the module. It fails, because it would otherwise wait forever.
-// - A module that enqueues at its top level is loaded once more when its version is registered, even if no job comes.
+// - A module that enqueues at its top level is loaded once more when its version is registered, even if no job arrives.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { Deadline, restTickMs } from "../../lib/deadline.ts";
@@ -124,7 +124,7 @@ export class AppSlots implements Executor, AppOffer {
     return slot;
   }
 
-  /** A team watches the output of its app's workers for errors, as it does with its servers. */
+  /** Prints failures, because operators watch the output of their app's workers for errors, as they do with servers. */
   #reportFailure({ given, code, value }: SlotOutcome): void {
     const reason = endReason(code & ~storedBit);
     if (!reason.charged && reason !== endReasons.slotDied && reason !== endReasons.evicted) return;

@@ -22,7 +22,7 @@ interface EnvProblem {
   /** It never quotes the line, which may hold a secret. */
   readonly problem: string;
   readonly remedy: string;
-  /** The variable whose value is misread. It is absent if the problem may cost another variable. */
+  /** The variable whose value is misread. It is absent if the problem may also swallow another variable. */
   readonly name?: string;
 }
 

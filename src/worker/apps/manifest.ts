@@ -1,4 +1,5 @@
-// Turns what an app's module exports into the name and the tasks of its manifest, and refuses what no master would take.
+// Turns the exports of an app's module into the name and tasks of its manifest, and rejects what no master would
+// accept.
 
 import { readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";

@@ -52,7 +52,7 @@ export class OwnFiles {
     return [...this.#files.keys()].some((path) => typeScriptPattern.test(path));
   }
 
-  /** It does not depend on where the project lies. */
+  /** The digest does not depend on the project's location. */
   get digest(): string {
     const lines = [...this.#files]
       .filter(([, { isInVersion }]) => isInVersion)
@@ -60,7 +60,7 @@ export class OwnFiles {
     return createHash("sha256").update(lines.toSorted().join("\n")).digest("hex");
   }
 
-  /** Whether every file has the content that it had when it was noted. Only files that were written are read. */
+  /** Whether every file still has the content that was recorded. Only files that have been written since are read. */
   areSame(): boolean {
     if (realPath(this.#given) !== this.entry) return false;
     for (const [path, noted] of this.#files) {
@@ -91,8 +91,8 @@ export class OwnFiles {
 }
 
 /**
- * Never rejects. Whether the module can be loaded shows only in a slot. `stopsEsbuild` frees the memory of esbuild's
- * process, which is quick to start again, but also ends any other build of this process.
+ * Never rejects: only a slot can determine whether the module loads. `stopsEsbuild` frees the memory of esbuild's
+ * process, which is quick to start again, but it also aborts any other build of this process.
  */
 export async function listOwnFiles(
   { file, dir, imports, envFiles }: AppPaths,
@@ -162,7 +162,7 @@ export function nearestFiles(from: string, names: readonly string[]): string[] {
   return found.length > 0 || from === dirname(from) ? found : nearestFiles(dirname(from), names);
 }
 
-/** Unlike the time of a file's contents, that of its last change cannot be set back, as by `cp -p`. */
+/** Uses the ctime, which unlike the mtime cannot be set back by a tool such as `cp -p`. */
 function stampOf(path: string): string {
   return orElse("", () => {
     const { ino, size, ctimeMs } = statSync(path);
@@ -182,7 +182,7 @@ function orElse(missing: string, read: () => string): string {
   try {
     return read();
   } catch {
-    // A file that is missing or unreadable is one more state, and its return is a change.
+    // A missing or unreadable file gets a marker value, so that its reappearance counts as a change.
     return missing;
   }
 }

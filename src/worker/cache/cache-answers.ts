@@ -1,7 +1,7 @@
-// Asks the leader for cached results. A request also covers the job's attempts that wait on this worker, because one for
-// each would cost more than a short task.
+// Asks the leader for cached results. A request also prefetches the answers for the job's attempts that are queued on
+// this worker, because a request per attempt would cost more than a short task.
 //
-// Such an answer is used only for a moment. An attempt that has waited for longer asks again, because another may have
+// A prefetched answer expires quickly. An attempt that has waited longer asks again, because another attempt may have
 // computed its result meanwhile.
 
 import type { Clock } from "../../lib/clock.ts";
@@ -26,7 +26,7 @@ export interface CacheAnswersOptions {
 
 export class CacheAnswers {
   readonly #o: CacheAnswersOptions;
-  /** Each has the answer to the question whose JSON is its key, or undefined if its request has failed. */
+  /** The prefetched answers, keyed by the question's JSON. A promise resolves to undefined if its request failed. */
   readonly #early = new Map<string, Promise<CacheAnswer | undefined>>();
   /** The size of the largest answer so far to the job that was looked up last. */
   #largest = { job: -1, bytes: 0 };

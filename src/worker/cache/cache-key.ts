@@ -1,5 +1,5 @@
-// The key of a cached result. When in doubt, a thing is in the key: a needless miss costs time, but a wrong hit is
-// a wrong result that nobody notices.
+// The key of a cached result. Anything that might affect the result is included: a needless miss only costs time, but a
+// false hit is a wrong result that nobody notices.
 //
 // Files are named by their hashes, in the code and in the input. The hash of a folder also covers which of its files
 // is newer, because tools such as make act on that. `skein map` puts the value of each placeholder into the input.
@@ -57,7 +57,7 @@ export function unkeyedVariables(given: Keyed): readonly VaryingVariable[] {
   return varyingVariables.filter((name) => !texts.some((text) => text.includes(name)));
 }
 
-/** The places where a command can mention a variable. */
+/** The strings in which a command can refer to a variable. */
 function textsOf({ job, input }: Keyed): string[] {
   const { code, environment } = job;
   if (code.kind !== "command") return [];

@@ -1,4 +1,5 @@
-// The slot of a cached job. It ends the hits itself, gives the misses to the real slot, and adds the key to each success.
+// The slot of a cached job. It completes cache hits itself, forwards misses to the real slot, and adds the cache key to
+// each successful outcome.
 
 import type { CacheQuestion } from "../../protocol/compute/cache-routes.ts";
 import type { UnstoredReason } from "../../protocol/compute/cache.ts";
@@ -123,7 +124,10 @@ export class CacheSlot implements Slot {
     return { ...outcome, facts: { ...facts, cache: { ...(unstored && { unstored }), ...cache } } };
   }
 
-  /** An attempt whose answer is on its way stays, as if it ran. Otherwise a slow leader would be asked forever. */
+  /**
+   * An attempt whose lookup is in flight is kept, as if it were running. Otherwise, with a slow leader, it would be
+   * dropped and looked up again forever.
+   */
   drop(): void {
     this.#real.drop();
   }

@@ -97,7 +97,9 @@ function maskOf(job: JobDescriptor): SecretMask {
   return mask;
 }
 
-/** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */
+/**
+ * Any program may read a variable undetected, so a job's first hit warns if the result was computed with another value.
+ */
 function variableWarning(given: SlotAttempt, origin: CacheOrigin): string | undefined {
   const { job, task } = given;
   const { code } = job;

@@ -7,11 +7,14 @@ import { pathOf } from "../../files/named/word-paths.ts";
 import type { Code } from "../../protocol/model.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 
-/** The worker's main thread reads these. A larger file is known by its times, so touching it causes a miss. */
+/**
+ * The largest file that is hashed, which happens on the worker's main thread. A larger file is identified by its
+ * timestamps, so touching it causes a miss.
+ */
 const hashedBytesMax = 256 * 2 ** 10;
 
 export interface UnsentFiles {
-  /** The path and the version of each. */
+  /** The path and the version of each file. */
   readonly versions: readonly (readonly [string, string])[];
   /** Differs after any write, even of the same content. */
   readonly stamps: string;

@@ -1,7 +1,7 @@
 // The stored files of one attempt: those that it reads, and those that it puts.
 //
-// Each put file stays linked in puts/ until the attempt ends. If it is no blob on this worker, it is read from
-// there, and is sent to the leader only if the result names it.
+// Each file that is put stays linked in puts/ until the attempt ends. If it is not stored as a blob on this worker, it
+// is read from that folder, and is sent to the leader only if the result refers to it.
 
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
@@ -47,7 +47,9 @@ interface Put extends BlobRef {
   readonly releaseClaim: (() => void) | undefined;
 }
 
-/** A request for a small file also brings those of this many queued attempts, but not more than this many files. */
+/**
+ * A request for a small file prefetches the small files of this many queued attempts, up to this many files in total.
+ */
 const lookAhead = 64;
 
 /** Shared, because an error for each attempt would capture a stack. */

@@ -1,10 +1,10 @@
 // A worker's side of the messages about blobs: what it has, what it still needs, and what it may delete. The
 // class is synchronous and has no timers, so the simulator runs this same code.
 //
-// - Only the leader of the current session deletes (B6). A blob stays in spite of its order while a task
-//   reads it, or while it is claimed by a running task or an unrecorded result.
+// - Only the leader of the current session may order a deletion (B6). The order is ignored while a task is reading the
+//   blob, or while a running task or an unrecorded result has claimed it.
 // - Every `have` and `made` names the last `free` that was carried out before it.
-// - Each claim sends `made` in each session. The answer to an earlier `made` does not secure it (B3).
+// - Each claim sends its own `made` in each session. The response to an earlier `made` does not secure the claim (B3).
 
 import type {
   BlobNews,
@@ -26,7 +26,9 @@ import type { DiskSpace, Usage } from "./room.ts";
 export interface BlobsOptions {
   readonly found: readonly BlobRef[];
   readonly disk: DiskSpace;
-  /** With 0 the worker keeps no blobs. Its store is then a cache of its tasks' files, which it clears itself. */
+  /**
+   * With 0 the worker keeps no blobs. Its store is then a cache of its tasks' files, from which it evicts on its own.
+   */
   readonly bytesMax?: number | undefined;
 }
 
@@ -40,7 +42,7 @@ interface Claim {
   done: ((end: SecureOutcome) => void) | undefined;
 }
 
-/** A blob that was used more recently goes only if room is really short. */
+/** A blob that was used within this time is deleted only if space is critically low. */
 const recentMs = 600_000;
 const cachedMs = 60_000;
 /** How long to wait after the leader was asked about every blob. */
@@ -65,7 +67,7 @@ export class Blobs {
   #traffic = { sentBytes: 0, receivedBytes: 0 };
   #hasVerdict = false;
   #isLeaderSilent = false;
-  /** What the last leader said. It holds while there is none. */
+  /** The setting from the last leader. It stays in effect while there is no leader. */
   #isOn: boolean | undefined;
   #isRelieved = false;
   #spareAt = Number.NEGATIVE_INFINITY;
@@ -119,7 +121,7 @@ export class Blobs {
     this.fetches.seekAgain();
   }
 
-  /** A silent leader names no peers, so no transfer is given up meanwhile (B10). */
+  /** A silent leader cannot supply peers, so no transfer times out meanwhile (B10). */
   setLeaderSilent(isSilent: boolean): void {
     if (this.#isLeaderSilent && !isSilent) this.fetches.seekAgain();
     this.#isLeaderSilent = isSilent;
@@ -195,7 +197,7 @@ export class Blobs {
 
   // ── results ────────────────────────────────────────────────────────────────────────────
 
-  /** Keeps a blob that is on the disk until the returned function is called. `done` may be called at once. */
+  /** Keeps a blob on the disk until the returned function is called. `done` may be called synchronously. */
   claim(blob: BlobRef, scratch: boolean, done?: (end: SecureOutcome) => void): () => void {
     const { hash } = blob;
     const claim: Claim = { n: ++this.#lastClaim, blob, scratch, done };
@@ -307,7 +309,7 @@ export class Blobs {
     if (hashes.length === 0) return;
     for (const hash of hashes) this.#index.delete(hash);
     this.#ports.disk.remove(hashes);
-    // Asking has helped, so the next question need not wait.
+    // The last request freed space, so the next one can be sent without delay.
     this.#spareAt = Number.NEGATIVE_INFINITY;
   }
 
@@ -328,14 +330,14 @@ export class Blobs {
   #sayStock(): void {
     const { room } = this;
     const traffic = { fetching: this.fetches.progress, ...this.#traffic };
-    // Other programs change the free space all the time, so only its first digits are news.
+    // Other programs change the free space all the time, so only a change in its leading digits is reported.
     const stock = JSON.stringify([room.bytes.toPrecision(3), room.percent, traffic]);
     if (stock !== this.#lastStock)
       this.#send({ kind: "stock", term: this.#term, room, ...traffic });
     this.#lastStock = stock;
   }
 
-  /** Asks the leader which of the blobs that were not used for longest may go (B7). */
+  /** Asks the leader which of the least recently used blobs may be deleted (B7). */
   #makeRoom(): void {
     const now = this.#ports.clock.now();
     const short = Math.max(excessBytes(this.#usage), this.fetches.lackingBytes);

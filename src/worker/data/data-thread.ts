@@ -1,5 +1,5 @@
-// The thread that has a worker's blob store, its port and its transfers, so that no heartbeat waits for a
-// hash or for the bytes of a call. It decides nothing about blobs: blobs.ts does, in the main thread.
+// The thread that owns a worker's blob store, data port and transfers, so that hashing and forwarded calls never delay
+// a heartbeat. It makes no decisions about blobs: blobs.ts does, in the main thread.
 
 import { createHash, randomUUID } from "node:crypto";
 import { statfsSync } from "node:fs";
@@ -28,7 +28,7 @@ import type { DataCalls, DataFailure, DataNotice, HandoffRequest } from "./threa
 import type { ListenAddress, Opened, ThreadSettings } from "./thread-wire.ts";
 
 const readingMs = 1_000;
-/** A blob that tasks read all the time is hashed again after this many times the duration of its check. */
+/** A blob that tasks read constantly is verified again after this multiple of the time that its last check took. */
 const trustedFactor = 20;
 
 const notify: (notice: DataNotice) => void = notifyParent;
@@ -45,7 +45,7 @@ let client: PeerClient;
 let offered: BlobServer | undefined;
 let grants = { key: "", wallAhead: 0 };
 let uploadingBytes = 0;
-/** A disk that does not tell its size counts as empty. */
+/** A disk that does not report its size is treated as empty. */
 let disk: DiskSpace = { size: 2 ** 50, free: 2 ** 50 };
 
 serveCalls<DataCalls, DataFailure>(
@@ -107,7 +107,7 @@ async function inEach(parent: string, name: string): Promise<string[]> {
   return entries.filter((one) => one.isDirectory()).map((one) => join(parent, one.name, name));
 }
 
-/** A deleted folder loses all blobs at once, so they share a notice. */
+/** Deleting the folder loses all blobs together, so losses are batched into one notice. */
 function onLost(hash: string): void {
   if (lost.push(hash) === 1) queueMicrotask(() => notify({ kind: "lost", hashes: lost.splice(0) }));
 }
@@ -186,7 +186,7 @@ async function transfer(id: number, blob: BlobRef, slice: Slice | undefined): Pr
     fetched = isFull ? { kind: "no room" } : { kind: "failed", why: asError(error).message };
   }
   fetches.delete(id);
-  // The size in a task's input may be wrong, so the leader hears the store's.
+  // The size in a task's input may be wrong, so the size in the store is reported to the leader.
   if (!slice) announce({ hash: blob.hash, size: store.size(blob.hash) ?? 0 });
   notify({ kind: "ended", id, fetched });
 }
@@ -220,7 +220,9 @@ async function hand(
   return store.copyTo(hash, target, range);
 }
 
-/** A flipped bit changes neither size nor time, and nothing else checks the bytes behind a link (B12). */
+/**
+ * Verifies a blob's hash. A flipped bit changes neither size nor mtime, and nothing else checks a linked file (B12).
+ */
 function isSound(hash: string): Promise<boolean> {
   const known = checks.get(hash);
   if (known) return known;
@@ -240,7 +242,7 @@ async function read(hash: string): Promise<Uint8Array | undefined> {
   if (path === undefined) return undefined;
   const bytes = await readFile(path).catch(() => undefined);
   if (bytes && createHash("sha256").update(bytes).digest("hex") === hash) return bytes;
-  // This sets the file aside if the fault is the file's.
+  // This quarantines the file if it is corrupt.
   await store.verify(hash);
   return undefined;
 }

@@ -1,7 +1,7 @@
 // Fetches the inputs of the attempts that are next in the queue, while the slots still work (N2).
 //
-// An input does not say what a task will do with its files: it may read a slice of each, or only pass them
-// on. So files are fetched early only if other tasks of the job have read as many whole, and none in slices.
+// An input does not say what a task will do with its files: it may read a slice of each, or only forward them. So files
+// are prefetched only if another task of the job has read at least as many files in full, and no task has read slices.
 //
 // The queue is polled, and only after some task has used stored data. Plain tasks thus cost nothing.
 

@@ -61,7 +61,7 @@ export class Fetches {
     };
   }
 
-  /** A copy does not queue, because an outcome waits for it. */
+  /** Starts a copy that the leader has ordered. It bypasses the queue, because an outcome is waiting for it. */
   order(blob: BlobRef): void {
     const transfer = this.#transferOf(blob, undefined);
     transfer.isOrdered = true;
@@ -124,7 +124,7 @@ export class Fetches {
     if (relay) this.#o.disk.addPeers(transfer.id, [relay]);
   }
 
-  /** Asks a new leader for peers, and gives every wait its full time again. */
+  /** Asks a new leader for peers, and restarts the timeout of every wait. */
   seekAgain(): void {
     const now = this.#o.clock.now();
     for (const transfer of [...this.#withoutRoom, ...this.#running.values()]) transfer.since = now;
@@ -168,7 +168,7 @@ export class Fetches {
   ended(id: number, fetched: Fetched): void {
     const transfer = this.#running.get(id);
     if (!transfer) return;
-    // A whole blob ends in `arrived`. This one was lost again before it could count.
+    // A successful transfer of an entire blob ends in `arrived`. This blob was lost again before that could happen.
     this.#end(transfer, fetched.kind === "here" && !transfer.slice ? { kind: "away" } : fetched);
   }
 

@@ -1,5 +1,5 @@
-// What a worker's rules about blobs ask of its disk and network, and what they hear back. The data thread is
-// behind these ports, or the simulator.
+// The interfaces through which a worker's blob logic (blobs.ts, fetches.ts) uses the disk and the network. The data
+// thread implements them, and so does the simulator.
 
 import type { Clock } from "../../lib/clock.ts";
 import type { BlobNews, DataOffer, Peer } from "../../protocol/data/blob-messages.ts";
@@ -18,11 +18,11 @@ export interface Slice {
   readonly path: string;
 }
 
-/** No call may call back before it has returned. */
+/** No method may invoke a callback synchronously. */
 export interface BlobPorts {
   readonly clock: Pick<Clock, "now">;
   readonly send: (session: SessionNumber, messages: readonly BlobNews[]) => void;
-  /** Undefined if this worker keeps no blobs, or the session's master does not know them. */
+  /** Undefined if this worker keeps no blobs, or if the session's master does not support blobs. */
   readonly offer: (session: SessionNumber) => Omit<DataOffer, "room"> | undefined;
   /** The leader as a peer. A worker whose offer was not taken reads blobs through it. */
   readonly relay: () => Peer | undefined;

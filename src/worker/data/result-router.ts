@@ -1,7 +1,7 @@
 // Chooses where a result is stored, and holds it there until its outcome is recorded.
 //
-// - A blob stays on this worker, and `store` waits until the leader says that it is secured (B3). A later
-//   leader hears of it before the registration, so its report never waits again.
+// - A blob stays on this worker, and `store` waits until the leader confirms that it is secured (B3). A later leader is
+//   notified of the blob before the registration, so the report never has to wait again.
 // - Everything else goes to the leader (../payloads/results.ts): a small result, any result of a worker that
 //   keeps no blobs, and a blob that this worker cannot store.
 
@@ -27,7 +27,9 @@ export interface ResultRouterOptions {
 
 export class ResultRouter implements ResultKeeper {
   readonly #o: ResultRouterOptions;
-  /** The references that `uploads` does not count. Those with a claim come first, so that they go last. */
+  /**
+   * The references that `uploads` does not count. Those with a claim are listed first, so that they are released last.
+   */
   readonly #references = new Map<string, ((() => void) | undefined)[]>();
   #puttingBytes = 0;
 

@@ -1,7 +1,7 @@
 // Works out how full a worker is, and what it may still store (B7).
 //
-// Percentages are of the whole disk, because several workers can share one. Four percent of a large disk are
-// plenty, though. So the limits that refuse something treat every disk as if it had at most 20 GiB.
+// Percentages refer to the entire disk, because several workers can share one. However, four percent of a large disk is
+// plenty of space, so the limits that refuse work or data treat every disk as if it had at most 20 GiB.
 
 import type { FreeSpace } from "../../protocol/data/blob-messages.ts";
 
@@ -22,7 +22,7 @@ export interface Usage {
 const diskBytesMax = 20 * 2 ** 30;
 const shares = { spare: 0.8, copies: 0.9, tasks: 0.95 };
 
-/** The room for copies, as the leader is told. */
+/** The space available for copies, as reported to the leader. */
 export function roomOf(usage: Usage): FreeSpace {
   const { disk, bytes, bytesMax } = usage;
   const share = Math.max(0, 1 - disk.free / Math.min(disk.size, diskBytesMax), bytes / bytesMax);
@@ -37,12 +37,12 @@ export function inputRoom({ disk, bytes, bytesMax }: Usage): number {
   return Math.min(leftOnDisk(shares.tasks, disk), bytesMax - bytes);
 }
 
-/** How many bytes must go soon. */
+/** How many bytes must be freed soon. */
 export function excessBytes(usage: Usage): number {
   return -leftBelow(shares.spare, usage);
 }
 
-/** How many bytes should go if nobody is using them. A large disk thus keeps room for large results. */
+/** How many bytes should be freed if they are unused, so that a large disk keeps space for large results. */
 export function surplusBytes({ size, free }: DiskSpace): number {
   return Math.round(size - shares.spare * size - free);
 }

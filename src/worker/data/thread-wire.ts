@@ -11,7 +11,7 @@ import type { DiskSpace } from "./room.ts";
 export interface ThreadSettings {
   readonly workerDir: string;
   readonly storeDir: string;
-  /** What the port says that it is. */
+  /** The name with which the port identifies itself. */
   readonly name: string;
   readonly masters: Trusted;
   readonly bytesMax: number | undefined;
@@ -37,21 +37,21 @@ export interface HandoffRequest {
   readonly range?: Omit<Slice, "path"> | undefined;
   /** The target must not share its bytes with the store. */
   readonly isCopy: boolean;
-  /** The blob was checked a moment ago, when it arrived. */
+  /** The blob has just arrived, and was verified then. */
   readonly isFresh: boolean;
 }
 
 export interface DataCalls {
   open(settings: ThreadSettings): Opened;
-  /** Opens the port that peers are told, in place of an earlier one. */
+  /** Opens the port that is advertised to peers, replacing an earlier one. */
   listen(endpoint: ListenAddress): { readonly port: number; readonly pin?: string };
-  /** Gives the store to this cluster. The blobs that were set aside for it are announced as stored. */
+  /** Assigns the store to this cluster. The blobs that were set aside for that cluster are announced as stored. */
   workFor(journalId: string): void;
   /** Sets the key that signs grants, and the masters' time. */
   trust(key: string, wall: number): void;
-  /** Lets gateways reach a replica at `local`, or no longer. */
+  /** Lets gateways reach a replica at `local`. Undefined removes the route. */
   replica(id: string, local: string | undefined): void;
-  /** Sets where the tunnel leads. */
+  /** Sets the address to which the leader tunnel forwards. */
   leader(address: string): void;
   /** Opens the tunnel by which replicas reach the leader, unless it is open, and returns its origin. */
   tunnel(): string;
@@ -63,7 +63,7 @@ export interface DataCalls {
   fetch(id: number, blob: BlobRef, slice: Slice | undefined): void;
   addPeers(id: number, peers: readonly Peer[]): void;
   cancel(id: number): void;
-  /** Responds as soon as the store has forgotten the blobs. Their files go afterwards. */
+  /** Responds as soon as the blobs are removed from the store's index. Their files are deleted afterwards. */
   remove(hashes: readonly string[]): void;
 }
 
@@ -80,7 +80,7 @@ export type DataNotice =
     };
 
 export interface DataFailure {
-  /** A code of Skein's or of the system's. */
+  /** A Skein error code or a system error code. */
   readonly code: string | undefined;
   readonly message: string;
 }

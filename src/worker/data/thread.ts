@@ -1,7 +1,7 @@
 // The worker's end of its data thread.
 //
-// The news that a blob is stored can cross the order to remove it. The thread confirms each removal in order
-// with its news, so news that arrives before the confirmation is out of date, and is dropped.
+// The notice that a blob is stored can race with the request to remove it. The thread sends removal confirmations and
+// notices in order, so a notice that arrives before the confirmation is stale, and is dropped.
 
 import type { Log } from "../../lib/log.ts";
 import { ThreadCaller } from "../../lib/thread-calls.ts";

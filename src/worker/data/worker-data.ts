@@ -30,7 +30,7 @@ export interface DataOptions extends PortOptions {
   readonly token?: string | undefined;
   /** The limit for blobs on disk. With 0, the worker stores its large results with the leader. */
   readonly dataBytesMax?: number | undefined;
-  /** The data directory ends with a container or with the machine's uptime (B15). */
+  /** The data directory is lost when the container ends or the machine restarts (B15). */
   readonly hasTemporaryDisk?: boolean | undefined;
   /** The limit for transfers of blobs, in each direction. */
   readonly dataBytesPerSecond?: number | undefined;
@@ -53,7 +53,8 @@ export async function openData(
     }
     const opened = await thread.calls.call("open", {
       workerDir: dataDir,
-      // A cache deletes without asking, and blobs from an earlier start may be the last copies.
+      // A cache evicts without asking the leader, so it gets its own folder: blobs from an earlier start may be the
+      // last copies.
       storeDir: join(dataDir, dataBytesMax === 0 ? "cache" : "blobs"),
       name: `${id} ${incarnation}`,
       masters: dialer.trusted,

@@ -33,7 +33,9 @@ export interface BuildFailure extends Omit<TaskError, "name"> {
   readonly code: number;
 }
 
-/** These say nothing about the layer, and the leader has a remedy for each. */
+/**
+ * These end reasons do not mean that the layer is faulty. They are forwarded, because the leader handles each of them.
+ */
 const passedOn: number[] = [endReasons.noInput, endReasons.payloadGone, endReasons.drained].map(
   ({ code }) => code,
 );
@@ -96,7 +98,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
 /** Every variable of --prepare-env counts as a secret, whatever its name. */
 function maskOf(variables: Labels): SecretMask {
   const secrets = Object.entries(variables).flatMap(([name, value]) =>
-    // Installers print the password of an address also without the rest.
+    // Installers may print the password from a URL on its own, so it is masked separately.
     [value, /\/\/[^/:@]*:([^/]+)@/.exec(value)?.[1] ?? ""].map((text): Secret => [name, text]),
   );
   return new SecretMask(secrets.filter(([, text]) => text.length >= secretCharsMin));

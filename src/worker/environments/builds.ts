@@ -34,7 +34,7 @@ export interface Waiter {
 }
 
 interface Build extends BuildOrder {
-  /** The first one gets the output. */
+  /** The first waiter receives the build's output. */
   readonly waiters: Set<Waiter>;
   readonly ending: AbortController;
   readonly since: number;
@@ -47,7 +47,7 @@ interface Build extends BuildOrder {
 
 const buildsMax = 2;
 const abandonMs = 60_000;
-/** Attempts that the leader has sent before it heard of a failure must not each build again. */
+/** How long a failure is cached, so that attempts sent before the leader learned of it do not each repeat the build. */
 const failureMs = 5_000;
 const tailBytes = 2_048;
 const abandoned = new Error("no task is waiting for it");
@@ -139,7 +139,7 @@ export class Builds {
     this.#end(build, why);
   }
 
-  /** Leaves a whole layer or nothing. Never rejects. */
+  /** Leaves either a complete layer or nothing. Never rejects. */
   async #try(build: Build): Promise<{ why: BuildFailure; isFull: boolean } | undefined> {
     const { signal } = build.ending;
     const output = new OutputTail(tailBytes);

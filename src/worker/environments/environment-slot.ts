@@ -1,6 +1,6 @@
 // The slot of a job with an environment. It starts the real slot once the layers are ready.
 //
-// Until then it has no process, and keeps the attempts that it is given. So they hold their amounts, their timeouts
+// Until then it has no process, and holds the attempts that it is given. So they keep their resources, their timeouts
 // have not begun, and nothing is built for an attempt that ends before it reaches a slot.
 
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -92,7 +92,7 @@ export class EnvironmentSlot implements Slot {
     this.#logBytes.set(given, (this.#logBytes.get(given) ?? 0) + kept);
   }
 
-  /** The agent takes these attempts for running, but a drain should not wait for a build. */
+  /** The agent considers these attempts to be running, but a drain should not wait for a build. */
   #checkDrainLater(): void {
     const { clock, isLeaving } = this.#dependencies.support;
     this.#drainCheck ??= clock.after(drainCheckMs, () => {
@@ -155,7 +155,7 @@ export class EnvironmentSlot implements Slot {
     return bytes;
   }
 
-  /** The first attempt stays, as if it ran. */
+  /** The first attempt is kept, as if it were running. */
   drop(): void {
     if (this.#isRealReady) return this.#real?.drop();
     const behind = this.#take([...this.#held.keys()].slice(1));

@@ -8,7 +8,7 @@ import type { LayerStore, StoredLayer } from "./layer-store.ts";
 export interface LayerUser {
   /** A held layer keeps its base layers too. The list need not name them. */
   readonly folders: readonly string[];
-  /** A warm slot gives way to a new layer. */
+  /** An idle slot that holds the layers can be retired to make space for a new layer. */
   readonly slot?: { readonly isIdle: boolean; retire(): Promise<void> };
 }
 
@@ -27,13 +27,16 @@ export class LayerEvictor {
     this.#bytesMax = bytesMax;
   }
 
-  /** Returns the function that lets go. */
+  /** Protects the holder's layers from eviction. Returns a function that releases them. */
   hold(holder: LayerUser): () => void {
     this.#holders.add(holder);
     return () => void this.#holders.delete(holder);
   }
 
-  /** Makes a built layer ready if it fits. Two builds take turns, so that they do not count on the same room. */
+  /**
+   * Marks a built layer as ready if it fits. Calls are serialized, so that two builds do not count on the same free
+   * space.
+   */
   admit(layer: StoredLayer): Promise<void> {
     const admit = () => this.#admit(layer);
     return (this.#admitting = this.#admitting.then(admit, admit));
@@ -79,7 +82,7 @@ export class LayerEvictor {
     return isTooFullForTasks(await this.#disk());
   }
 
-  /** Removing what was built on a layer may free enough. */
+  /** Leaves come first, because removing the layers built on top of a base may free enough space. */
   #leavesFirst(): Set<StoredLayer> {
     const { all } = this.#store;
     const withUpper = (layer: StoredLayer): StoredLayer[] => [

@@ -4,8 +4,8 @@
 //   environments/HASH-PLATFORM.ready        its record. The file's time is that of the last use.
 //   environments/HASH-PLATFORM.downloads/   exists only during the build
 //
-// The record is written last and deleted first, and whatever has none is deleted. It lies beside the layer, so
-// that no file of a build can be taken for it.
+// The record is written last and deleted first, and a layer without a record is deleted. The record is stored beside
+// the layer, so that no file of a build can be mistaken for it.
 
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync, utimesSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -26,7 +26,7 @@ export interface StoredLayer {
   usedAt: number;
 }
 
-/** The path must stay short, because it goes into the first line of scripts. */
+/** The path must stay short, because it is written into the shebang line of scripts. */
 const hashChars = 24;
 let ownPlatform: string | undefined;
 
@@ -34,7 +34,7 @@ export class LayerStore {
   readonly root: string;
   readonly #log: Log;
   readonly #layers = new Map<string, StoredLayer>();
-  /** Removals run in turn, so that a late one cannot hit a new build in the same folder. */
+  /** Removals are serialized, so that a late removal cannot delete a new build in the same folder. */
   #removals: Promise<void> = Promise.resolve();
 
   constructor(dataDir: string, log: Log) {
@@ -91,7 +91,10 @@ export class LayerStore {
     this.#layers.set(layer.folder, layer);
   }
 
-  /** Removes a complete or unfinished layer, after those that were built on it. None can be used from now on. Never rejects. */
+  /**
+   * Removes a complete or unfinished layer, after the layers built on it. All become unusable immediately. Never
+   * rejects.
+   */
   remove(folder: string): Promise<void> {
     this.#layers.delete(folder);
     for (const layer of this.all) if (layer.base === folder) void this.remove(layer.folder);

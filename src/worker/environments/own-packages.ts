@@ -7,7 +7,7 @@ import { versionsDigest } from "../../files/installed-packages.ts";
 import type { JobEnvironment, Layer } from "../../protocol/compute/environment.ts";
 import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
 
-/** `layers` stays whole, because the children of a task inherit it. */
+/** `layers` is not shortened, because the children of a task inherit it. */
 export interface Shortened extends JobEnvironment {
   readonly skipped?: Layer;
 }

@@ -1,8 +1,8 @@
-// Passes the connections of gateways on to this worker's replicas. It runs in the thread that has the port.
+// Forwards connections from gateways to this worker's replicas. It runs in the data thread, which owns the port.
 //
 // - A caller names a replica, never an address. Only what the main thread has listed can be reached (D13).
-// - The 101 follows the connection to the replica. After any other answer, no byte has reached a replica, so the
-//   gateway may send its call elsewhere (G5).
+// - The 101 response is sent only after the connection to the replica is open. After any other response, no byte has
+//   reached a replica, so the gateway may send its call elsewhere (G5).
 // - Nothing here asks a master or looks at a clock, so calls continue while all masters are dead (P10).
 
 import { STATUS_CODES, type IncomingMessage } from "node:http";

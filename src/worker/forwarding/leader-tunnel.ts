@@ -1,7 +1,7 @@
-// The address behind the `SKEIN_URL` of a task token: a port on loopback that leads to whichever master leads now.
+// The address behind the `SKEIN_URL` of a task token: a loopback port that forwards to the current leader.
 //
-// A master's own address would not do. An attempt outlives leaders, and `curl` and `fetch` neither take a list of
-// addresses nor trust the cluster's certificate. The port opens when the first pass is needed.
+// A master's own address would not work. An attempt outlives leaders, and `curl` and `fetch` neither accept a list of
+// addresses nor trust the cluster's certificate. The port opens when the first task token is needed.
 
 import { setMaxListeners } from "node:events";
 import type { Dialer } from "../../lib/tls/dialer.ts";
@@ -12,7 +12,7 @@ export class LeaderTunnel {
   #moving = new AbortController();
   #origin: Promise<string> | undefined;
 
-  /** Aborts when another master leads. */
+  /** Aborts when the leader changes. */
   get left(): AbortSignal {
     // Every connection listens to it.
     setMaxListeners(0, this.#moving.signal);

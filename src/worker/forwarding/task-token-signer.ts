@@ -8,7 +8,7 @@ import type { TaskTokens } from "../slots/parent/slot-support.ts";
 
 export class TaskTokenSigner {
   readonly #openTunnel: () => Promise<string>;
-  /** Every master tells the same key. The pin stays known once any master has told it. */
+  /** Every master sends the same key. The pin is kept once any master has sent it. */
   #signing: { readonly key: string; readonly pin: string | undefined } | undefined;
   /** What `open` has last returned. */
   opened: TaskTokens | undefined;

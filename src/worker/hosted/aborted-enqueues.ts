@@ -1,7 +1,7 @@
 // Keeps an attempt that ignores its abort from starting jobs through a producer with its own connection, such as
 // `worker.jobs` (H8). The cluster cannot refuse those calls, because they do not have the attempt's task token.
 //
-// Code that has read its signal may be reacting to the abort, so it gets the time that an ordinary worker would give it.
+// Code that has read its abort signal may be cleaning up, so it gets the same grace period as on an ordinary worker.
 
 import {
   connectionChannel,

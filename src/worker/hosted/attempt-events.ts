@@ -37,7 +37,7 @@ export class AttemptEvents implements RunnerWatcher {
   /** The attempts that wait for the verdict, by `keyOf`. */
   readonly #ended = new Map<string, Ended>();
 
-  /** The thread says nothing about successes until `askForVerdicts` is called. */
+  /** The thread does not report successes until `askForVerdicts` is called. */
   constructor(listeners: Listeners, askForVerdicts: () => void) {
     this.#askForVerdicts = askForVerdicts;
     this.#listeners = listeners;

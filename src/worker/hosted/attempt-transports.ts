@@ -1,7 +1,8 @@
 // The connections on which the attempts of a hosted worker reach the leader.
 //
-// A task token names the worker's tunnel, and HTTP goes there. A link is dialed straight to where the tunnel leads, so that a
-// step does not wake the worker's thread twice. It is the link of `worker.jobs` too, and is cut when another master leads.
+// A task token comes with the address of the worker's tunnel, which HTTP requests use. A link connects directly to the
+// tunnel's target, so that a step does not wake the worker's thread twice. `worker.jobs` shares that link, which is
+// closed when the leader changes.
 //
 // Behind a router, all requests bypass the tunnel, because a router chooses the service by the Host header.
 
@@ -15,7 +16,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { LeaderAddress } from "./thread-wire.ts";
 
 export class AttemptTransports {
-  /** These two are by pin. HTTP outlasts a leader, because the tunnel does. */
+  /** Both maps are keyed by pin. An HTTP transport survives a leader change, because the tunnel does. */
   readonly #http = new Map<string | undefined, Transport>();
   readonly #linked = new Map<string | undefined, LinkedTransport>();
   readonly #database: DatabaseBinding | undefined;
@@ -38,7 +39,7 @@ export class AttemptTransports {
     if (leader) this.#transportFor(leader.pin);
   }
 
-  /** The way is chosen per request, because a cluster may get or lose its public address during an attempt. */
+  /** The route is chosen per request, because a cluster may gain or lose its public address during an attempt. */
   for(pass: string): Transport {
     const parts = parseToken(pass);
     return (request) => {

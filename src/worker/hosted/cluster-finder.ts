@@ -24,7 +24,7 @@ export interface ClusterFinder {
   reach(): Promise<ClusterAccess>;
   /** Called when all addresses of `failed` have failed. It reports errors as warnings, and never rejects. */
   relocate?(failed: ClusterAccess, isTokenUnknown: boolean): Promise<ClusterAccess | undefined>;
-  /** The worker's thread has ended unasked, so the next `reach` must not rely on `access`. */
+  /** The worker's thread has ended unexpectedly, so the next `reach` must not rely on `access`. */
   lost(access: ClusterAccess): void;
   /** The worker has closed, so only calls may keep the process alive from now on. */
   release?(): void;

@@ -1,5 +1,5 @@
-// Tells an application that its jobs are in a location that will not last, or not where its environment says.
-// It takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
+// Warns an application if its jobs are stored in an ephemeral location, or not where its environment variables say. It
+// takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
 
 import { volatileName } from "../../lib/files/file-systems.ts";
 import { ancestorsOf, workingDir } from "./launcher.ts";

@@ -50,8 +50,9 @@ export class HostedExecutor implements Executor, SteppingSlots {
   }
 
   /**
-   * Passing outcomes on wakes the application. It sets the cell before it sends a success that it has a listener for.
-   * A failure may be decided here, before the application has seen the attempt end.
+   * Forwarding outcomes wakes the application, so only those that it may be waiting for are forwarded. The application
+   * sets the shared cell before it sends a success that it has a listener for. A failure may be decided here, before
+   * the application has seen the attempt end.
    */
   #mayBeAwaited(outcomes: readonly SlotOutcome[]): boolean {
     return Atomics.load(this.#cells, cell.hasListener) === 1 || !outcomes.every(isSuccess);

@@ -28,7 +28,7 @@ type Printed<Result> = Partial<Result & { readonly error: Problem }>;
 
 interface Launched<Result> {
   readonly printed: Printed<Result>;
-  /** Why it has printed nothing. */
+  /** The reason why the launcher printed no result. */
   readonly said: string;
   /** It has failed with an exit code. Without one, it was killed, or the system was out of resources. */
   readonly hasExited: boolean;
@@ -49,7 +49,7 @@ export function launch<Result>(cli: string, options: LaunchOptions): Promise<Lau
       resolve({ printed: parse(stdout), said, hasExited: typeof failure?.code === "number" });
     });
     signal?.addEventListener("abort", kill);
-    // The exit of a child that has not read its input says more than the broken pipe.
+    // If the child exits without reading its input, its exit status is more informative than the broken pipe.
     if (input !== undefined) child.stdin?.on("error", () => {}).end(input);
   }).catch((error: unknown) => ({ printed: {}, said: asError(error).message, hasExited: false }));
 }

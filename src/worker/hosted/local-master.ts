@@ -1,5 +1,6 @@
 // The library's side of the option `data`: runs `skein master --ensure`, which finds or starts the folder's master
-// (src/cli/launcher). Call it on the main thread, because a thread sees neither the test runner nor its own file.
+// (src/cli/launcher). Call it on the main thread, because a worker thread can neither detect the test runner nor locate
+// its own file.
 //
 // It takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
 
@@ -49,7 +50,7 @@ const runnerCommand = /(^|\s)(mocha|jasmine|tape|uvu|cucumber-js|cypress)(\s|$)/
 
 /**
  * Returns when the master has accepted the token. Both the address and the token may differ from the last call.
- * @throws SkeinError `unreachable` if another call may succeed. Any other code needs a person.
+ * @throws SkeinError `unreachable` if another call may succeed. Any other code needs manual intervention.
  */
 export async function ensureMaster(options: LocalMasterOptions): Promise<LocalMaster> {
   checkLaunchable("data");

@@ -20,7 +20,7 @@ const passedVariables = ["SKEIN_JOURNAL_CA", "SKEIN_JOURNAL_CA_FILE", "SKEIN_ALL
 /** The flags of Node that decide which hosts it reaches and trusts. */
 const passedFlags = /(?<=^|\s)--(use-(openssl|system|bundled)-ca|dns-result-order=\w+)(?=\s|$)/g;
 
-/** @throws SkeinError `unreachable` if another call may succeed. Any other code needs a person. */
+/** @throws SkeinError `unreachable` if another call may succeed. Any other code needs manual intervention. */
 export async function lookUp(options: LookUpOptions): Promise<ClusterAccess> {
   const { app, database, signal } = options;
   checkLaunchable("database");

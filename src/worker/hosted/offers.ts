@@ -1,7 +1,8 @@
 // The tasks and limits of a hosted worker, and which of them the leader has accepted.
 //
-// Changes are registered in batches, one at a time, so a refusal is always about one known batch. It does not say which
-// task has caused it, so that task is found by bisection. The limits go with the first half, or jobs could exceed them.
+// Changes are registered in batches, one at a time, so a refusal always refers to one known batch. The refusal does not
+// name the offending task, so that task is found by bisection. The limits are sent with the first half, because jobs
+// could otherwise exceed them.
 
 import { defaultVersion } from "../../hashes/default-version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -153,7 +154,10 @@ export class Offers {
     return (this.#sent?.changes.size ?? 0) > 0;
   }
 
-  /** Takes back the batch in flight, and returns what it has dropped as the cause. The rest is offered again. */
+  /**
+   * Rolls back the batch in flight, and returns the changes that it has dropped as the cause. The rest is offered
+   * again.
+   */
   undo(error: Error): string[] {
     const { changes, handlers, done } = this.#sent ?? new Batch();
     const suspects = handlers.length > 0 ? handlers : [...changes];

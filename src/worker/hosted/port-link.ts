@@ -2,7 +2,7 @@
 //
 // - An attempt that ignores its abort has no outcome until its function settles, so the leader keeps its key and starts
 //   neither its retry nor its undo. Only the worker's exit or an order to abandon the attempt ends that wait.
-// - A blocked event loop ends nothing. The link only says how long the block has lasted.
+// - A blocked event loop does not end any attempt. The link only reports how long the loop has been blocked.
 // - Outcomes that a block holds up are read from shared memory, as the watchdog of a process does.
 
 import { limits } from "../../protocol/limits.ts";
@@ -92,7 +92,7 @@ export class PortLink implements SlotLink {
       );
       return this.abandon(entry);
     }
-    // Code that cannot run has not ignored anything.
+    // Code cannot react to an abort while the event loop is blocked, so the abort does not count as ignored.
     if (this.#loop !== "responsive") {
       const again = () => void (entry.done || this.overdue(entry, verdict));
       return void this.services.stalls.afterRecording(limits.hostedOverdueMs, again, entry);

@@ -88,7 +88,7 @@ export class Siblings {
   }
 }
 
-/** Two workers that both have a reload key are deliberate. */
+/** Two workers that both have a reload key are assumed to coexist deliberately. */
 function areRivals(a: Entry, b: Entry): boolean {
   if (a.reloadKey !== undefined && b.reloadKey !== undefined) return false;
   return a.app === b.app && a.cluster.some((location) => b.cluster.includes(location));

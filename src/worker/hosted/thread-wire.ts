@@ -54,7 +54,7 @@ export type FinalOutcome = readonly [
   error?: string,
 ];
 
-/** Where the worker's tunnel leads, and the pin that it checks there. */
+/** The target of the worker's tunnel, and the pin that the tunnel verifies there. */
 export interface LeaderAddress {
   readonly url: string;
   readonly pin: string | undefined;
@@ -70,7 +70,7 @@ export type ThreadExit =
   /** It has drained, because the application or an operator asked for that. */
   | { readonly kind: "left" }
   | { readonly kind: "refused"; readonly refusal: SessionRefusal }
-  /** Its knowledge of the cluster is void, and a new incarnation can take its place. */
+  /** Its view of the cluster is no longer valid, and a new incarnation can replace it. */
   | { readonly kind: "outdated"; readonly reason: string };
 
 /** The thread posts arrays of these. */

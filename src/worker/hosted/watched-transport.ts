@@ -1,9 +1,9 @@
 // The transport of `worker.jobs` for masters that may move. It notices when all of their addresses have failed.
 //
-// A failed or silent request proves little, because a connection may be stale, and a master may be waiting for its
-// database. So such a request only starts a check, which asks every address for the token's name on a connection of its own.
-// A probe that is given up leaves that connection open for the next (lib/http/pool.ts).
-// Masters that respond but stay unavailable count as failed too, because they may not know of their successor.
+// A failed or unanswered request proves little, because a connection may be stale, and a master may be waiting for its
+// database. So such a request only starts a check, which probes every address on a separate connection by asking for
+// the token's name. An abandoned probe leaves its connection open for the next probe (lib/http/pool.ts). Masters that
+// respond but stay unavailable count as failed too, because they may not know of their successor.
 
 import { endpoints } from "../../protocol/endpoints.ts";
 import { asRefusal } from "../../client/transport.ts";

@@ -18,8 +18,8 @@ export class AttemptLog {
   readonly address: AttemptAddress;
   readonly key: string;
   /**
-   * All that is written of the log, until it is in a file of its own. It is a Latin-1 string, because a small
-   * buffer costs more, and keeps the larger one alive that it was cut from.
+   * The log's written content, until the log gets its own file. It is a Latin-1 string, because a small buffer costs
+   * more memory, and retains the larger buffer that it was sliced from.
    */
   short: string | undefined;
   /** The context at the end of `short`. */
@@ -33,14 +33,14 @@ export class AttemptLog {
   pendingAt = 0;
   isOpen = false;
   isWriting = false;
-  /** The last write failed: its output is lost, and the log does not say so yet. */
+  /** The last write failed: its output is lost, and the log has no note about that yet. */
   hasLost = false;
   hasEnded = false;
   /** The final retry after the attempt ended has been made. */
   hasRetried = false;
   hasEmitted = false;
   #isCut = false;
-  /** The log says that it has dropped a value. */
+  /** The log already contains the record for a dropped value. */
   #hasDropped = false;
   #pending: Uint8Array[] = [];
   #markedAt = 0;
@@ -60,7 +60,7 @@ export class AttemptLog {
     this.#isCut = this.#hasDropped = true;
   }
 
-  /** Call this before `add`. A log that is cut takes one more value, in order to record that it is dropped. */
+  /** Call this before `add`. A truncated log accepts one more value, in order to record that it was dropped. */
   takes({ stream, bytes }: LogEntry): boolean {
     return bytes.length > 0 && !(stream === "emitted" ? this.#hasDropped : this.#isCut);
   }

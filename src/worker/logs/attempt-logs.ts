@@ -1,7 +1,7 @@
 // Writes the output of attempts to the worker's disk (docs/internals/logs.md).
 //
-// - A log begins short. Short logs are written together to shared segments, and stay in memory while their
-//   attempts run. A log that outgrows this moves to a file of its own, with its beginning.
+// - Every log starts as a short log. Short logs are written together to shared segments, and stay in memory while their
+//   attempts run. A log that grows too large moves to its own file, including its earlier output.
 // - Writes are batched. Output that arrives during one write goes into the next.
 // - Pending output is bounded. Above the limit (`behind`), the worker stops reading from slots.
 // - Only output that is on disk is read, or pushed to masters.
@@ -24,7 +24,7 @@ import { segmentsFolder, SharedSegments } from "./shared-segments.ts";
 const mib = 1_024 * 1_024;
 const fileWritesMax = 8;
 const pendingBytesMax = 8 * mib;
-/** Short logs wait this long for each other, unless somebody reads. A quick attempt has ended by then. */
+/** Writes of short logs are batched for this long, unless there is a reader. A quick attempt has ended by then. */
 const gatherMs = 10;
 /** When the short logs of running attempts take this much memory, those that print more get files. */
 const shortMemoryBytesMax = 32 * mib;
@@ -96,7 +96,7 @@ export class AttemptLogs {
     return this.print(this.of(address), record);
   }
 
-  /** An ended log is soon forgotten. So whoever may print to it much later must keep this object. */
+  /** An ended log is soon evicted from memory, so a caller that may write to it much later must keep this object. */
   of(address: AttemptAddress): AttemptLog {
     const key = keyOf(address);
     const known = this.#known(key);
@@ -160,7 +160,7 @@ export class AttemptLogs {
     return log !== undefined && (log.isWriting || log.pendingBytes > 0);
   }
 
-  /** All that is written of a short log that is open or has just ended. */
+  /** The written content of a short log that is open or has just ended. */
   inMemory(address: AttemptAddress): Uint8Array | undefined {
     const short = this.#known(keyOf(address))?.short;
     return short === undefined ? undefined : Buffer.from(short, "latin1");
@@ -358,7 +358,7 @@ export class AttemptLogs {
   }
 }
 
-/** Takes what is pending of a short log. `after` is the context behind it. */
+/** Takes the pending records of a short log. `after` is the context that follows them. */
 function nextPiece(log: AttemptLog) {
   const { job, task, attempt } = log.address;
   const bytes = log.take();

@@ -2,7 +2,7 @@
 //
 // - Memory is bounded. Above `logShipBytesMax`, only positions are kept and the bytes are reread from disk.
 //   Above `logShipAttemptsMax`, only job ids are kept and their folders are scanned later.
-// - Request bodies take one piece of each log in turn, so a noisy task cannot delay the others.
+// - Request bodies take pieces from the logs round-robin, so a noisy task cannot delay the others.
 
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -56,7 +56,7 @@ export interface PushBody {
 }
 
 export interface FilesBody extends PushBody {
-  /** A scan has found one of its logs, which is therefore pushed from its beginning. */
+  /** The body includes a log that a scan has found, and that is therefore pushed from its beginning. */
   readonly hasAgain: boolean;
 }
 

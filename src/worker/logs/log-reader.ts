@@ -28,7 +28,7 @@ export interface LogFilePart {
   /** The position to resume from. */
   readonly next: number;
   readonly bytes: Uint8Array;
-  /** The bytes are whole records, and a reader must be able to resume after them. So they stay together. */
+  /** The bytes are complete records, and a reader must be able to resume after them, so they must not be split. */
   readonly isWhole?: true;
   /** The last part. */
   readonly end: boolean;
@@ -63,7 +63,7 @@ class LogRead {
   #told: number;
   #handle: FileHandle | undefined;
   #rolls = false;
-  /** All that was written of a short log, when it was last looked at. */
+  /** The written content of a short log, as of the last check. */
   #short: Uint8Array | undefined;
   /** Whether the attempt was live when the segments were last searched. */
   #searchedLive: boolean | undefined;

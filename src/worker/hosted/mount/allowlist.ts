@@ -1,5 +1,5 @@
-// Decides which calls of its page a mounted dashboard forwards (D23). The path that it forwards is built again from the
-// route's own, so no spelling of a path can reach another route.
+// Decides which API calls of its page a mounted dashboard forwards (D23). The forwarded path is rebuilt from the
+// route's pattern, so no alternative spelling of a path can reach another route.
 
 import { endpoints } from "../../../protocol/endpoints.ts";
 import { pathOf } from "../../../client/paths.ts";
