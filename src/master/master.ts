@@ -173,14 +173,14 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
 const electionMs = 60_000;
 const pollMs = 20;
 
-/** Lends `work` a leader that opens no port, so that no job starts. The caller keeps other masters from starting. */
+/** Runs `work` with a leader that opens no port, so that no job starts. The caller keeps other masters from starting. */
 export async function leadUnserved<T>(
   options: MasterOptions,
   work: (master: Master) => Promise<T>,
 ): Promise<T> {
   await using opening = new AsyncDisposableStack();
   const { master, dir, stopped } = await loadFolder(options, opening);
-  // This election must leave the cluster's own masters the choice of a cap.
+  // This election must not raise the feature level beyond a cap that the cluster's own masters may set.
   const level = master.loop.peek((state) => Math.max(state.featureLevel, lowestLevelCap));
   const levels = [master.identity.levels[0], level];
   Object.assign(master.identity, { levels });
@@ -310,7 +310,7 @@ async function createMaster(
   return master;
 }
 
-/** Jobs that run soon after they arrive need not pass through the disk, so some of the room is for objects. */
+/** Part of the memory budget is for unpacked jobs, so that jobs that run soon after they arrive skip the disk. */
 function liveSpill({ memoryBytes }: MasterOptions, { own }: DataDir): SpillOptions {
   return { dir: own, objectBytesMax: roomIn(processMemory(memoryBytes).bytes) / 8 };
 }

@@ -47,7 +47,7 @@ function delayIn(text: string): { usualMs?: number } {
   return ms === undefined ? {} : { usualMs: numberOf(ms) };
 }
 
-/** Returns an alert's text without the counts of its moment, and in the past tense if it is over. */
+/** Returns an alert's text without its momentary counts, and in the past tense if the alert is over. */
 export function rewordOldAlert(text: string, isOver: boolean): string {
   const told = text.replace(/ [\d,]+ (?:of [\d,]+ attempts failed|tasks? waits?)\.$/, "");
   if (!isOver) return told;

@@ -58,7 +58,8 @@ export function discardCluster({ url, name, confirm }: RenameOptions): Promise<R
 
 /**
  * Returns the host, port and database of an address. A copy has the original's name and data, so only its address
- * tells it from an original whose masters are down. Unlike a plain "yes", it also protects a script from a wrong URL.
+ * distinguishes it from an original whose masters are down. Unlike a plain "yes", it also protects a script from a wrong
+ * URL.
  */
 export function confirmationOf(address: string): string {
   return address.replace(/^\w+:\/\//, "").replace(/\?.*/, "");

@@ -26,7 +26,10 @@ export interface Member extends Findings {
   readonly isInvoked: boolean;
   /** It is a named job with one task, so its retry takes over its input and its caller's id. */
   readonly isNamed: boolean;
-  /** It has its only retry. Until 0.11.0, most jobs that were submitted with their code got no such mark. */
+  /**
+   * Whether the job has been retried, which is allowed once. Until 0.11.0, most jobs submitted with their code got no
+   * such mark.
+   */
   readonly isRetried: boolean;
   readonly hasChildren: boolean;
   /** Runs with the same seed have the same step keys. */
@@ -39,7 +42,7 @@ export interface Member extends Findings {
   readonly heldId?: string | undefined;
 }
 
-/** What a job's row does not say. Each is looked up only if the action depends on it. */
+/** Facts that are not in a job's row. Each is looked up only if the action depends on it. */
 interface Findings {
   /** The core's objection to a retry, because an undo in or below this job has not succeeded. */
   owed?: Refusal | undefined;
@@ -67,7 +70,7 @@ interface Findings {
   abandonment?: "handled" | "running" | undefined;
 }
 
-/** Each can follow "was". */
+/** Each value is a phrase that can follow "was" in a message. */
 export type Decision =
   | "cancelled"
   | "cancelled after it had failed"
@@ -144,7 +147,7 @@ export function ancestorsOf(lineage: Lineage): Ancestor[] {
   }
 }
 
-/** The ancestors whose work the job does. An undo is no part of the job that it undoes, so the line ends there. */
+/** The ancestors whose work the job does. An undo is not part of the job that it undoes, so the chain ends at an undo. */
 export function parentsOf(lineage: Lineage): Ancestor[] {
   return ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
 }

@@ -10,7 +10,7 @@ import { namedOriginalsOf, type Lineage, type Member } from "./lineage.ts";
 
 type Reads = Pick<ArchiveReads, "job" | "jobHead" | "jobHeads" | "mayBeLinked">;
 
-/** One query names this many jobs, and one read returns this many. */
+/** The maximum number of job ids in one query, and of rows in one page. */
 const idsAtOnce = 500;
 const rowsAtOnce = 1_000;
 

@@ -25,7 +25,7 @@ import {
 interface RetryAction {
   readonly kind: "retry";
   readonly startsOver: boolean;
-  /** The request has an option with which nobody resumes a job by accident, so the job's own cancel is no risk. */
+  /** The request has an option that shows a deliberate resume, so an earlier cancel of the job itself is not a risk. */
   readonly overridesCancel?: boolean;
   /** The job whose task has sent the request. */
   readonly askedBy?: number | undefined;
@@ -46,7 +46,7 @@ export interface Risk {
 }
 
 export interface Verdict {
-  /** The code `stalled` means that the obstacle will pass. */
+  /** The code `stalled` means that the obstacle is temporary. */
   readonly refusal: Refusal | undefined;
   /** Only an undo that has not succeeded stands in the way of the retry. */
   readonly isOwed?: boolean;
@@ -91,7 +91,7 @@ function verdictOnRetry(lineage: Lineage, action: RetryAction): Verdict {
   };
 }
 
-/** A job with the mark of a retry never gets here, because the request returns that retry. */
+/** A job that is marked as retried never gets here, because the request returns the existing retry. */
 function checkRetried(lineage: Lineage): Refusal | undefined {
   const { job } = lineage;
   const retry = withRetries(lineage, job).findLast((run) => run !== job && !run.isIncomplete);
@@ -125,7 +125,7 @@ function riskOfDecision(lineage: Lineage, { overridesCancel }: RetryAction): Ris
   };
 }
 
-/** Begins a sentence about the lineage's job, or about one whose work it does. */
+/** Returns the subject for a message about the lineage's job, or about an ancestor whose work that job does. */
 function subjectOf({ job }: Lineage, { id }: Member): string {
   return id === job.id ? `Job ${id}` : `Job ${job.id} belongs to job ${id}, which`;
 }
@@ -241,7 +241,7 @@ export function refuseBesideChild(parent: Pick<Member, "id">, rival: Pick<Member
   return refuse("conflict", message, { hint: "Wait for it to finish, or cancel it." });
 }
 
-/** An undo that needs a person is reported before one that the request could wait for. */
+/** An undo that needs manual action is reported before an undo that the request could simply wait for. */
 function checkOwedUndos(lineage: Lineage): Refusal | undefined {
   const owed = sameWorkOf(lineage).flatMap((one) => one.owed ?? []);
   return owed.find(({ code }) => code !== "stalled") ?? owed[0];

@@ -1,5 +1,5 @@
-// Finds the point in time that a time or a batch means (X8), and gives its state with the time that had passed since
-// the last batch (X6). Every point-in-time query gets its states from here.
+// Resolves a time or a batch index to a point in time (X8), and returns the state at that point, together with the time
+// that had elapsed since the last batch (X6). Every point-in-time query gets its states from here.
 
 import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
@@ -75,7 +75,7 @@ export class HistoricalStates {
     return historical;
   }
 
-  /** Rebuilds `since`, and shows the visitor every batch up to `until`. */
+  /** Rebuilds the state at `since`, and passes every batch up to `until` to the visitor. */
   async walk(since: When, until: When, visitor: Visitor): Promise<HistoricalState> {
     const [first, last] = [await this.#indexOf(since), await this.#indexOf(until)];
     if (last < first) {

@@ -24,14 +24,14 @@ interface Loaded {
 
 /** A clock that went back by more than this was wrong, as after a boot without a battery. */
 const setBackMsMax = 24 * 3_600_000;
-/** A segment can be sealed once and deleted once while it is wanted. */
+/** A segment can be renamed by sealing and then deleted while a read looks for it, and each needs a new listing. */
 const listingsMax = 3;
 
 export class HistoryFiles {
   readonly #dir: string;
   readonly #journalId: string;
   #segments: readonly Segment[] = [];
-  /** The plain segments by their files. A new question reads only what they have grown by. */
+  /** The unsealed segments, by file. A new query reads only the bytes that were appended since the last one. */
   #plain = new Map<string, Loaded>();
   /** The sealed segment that was read last. Consecutive questions mostly need it again. */
   #sealed: Loaded | undefined;
@@ -102,7 +102,7 @@ export class HistoryFiles {
     const candidates: { readonly index: number; readonly wall: number }[] = [];
     for (const segment of this.#segments.filter(({ wallMin }) => wallMin <= wall)) {
       const records = spans(segment) ? await this.#recordsWith(segment.first) : undefined;
-      // For a segment that cannot be read, its own last batch stands in, and is then found to be missing.
+      // If a segment cannot be read, its last batch is used as the candidate, and is later reported as missing.
       if (!records) candidates.push({ index: segment.last, wall: Math.min(wall, segment.wallMax) });
       for (const record of records ?? []) if (record.wall <= wall) candidates.push(record);
     }
@@ -156,7 +156,7 @@ export class HistoryFiles {
   }
 }
 
-/** Reads the whole records that a plain segment has gained. Undefined if it has none at all. */
+/** Reads the complete records that were appended to an unsealed segment. Returns undefined if it has no records at all. */
 async function readOn(file: string, known: Loaded | undefined): Promise<Loaded | undefined> {
   await using handle = await open(file, "r");
   const from = known?.segment.bytes ?? 0;

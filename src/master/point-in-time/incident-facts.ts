@@ -1,6 +1,6 @@
-// What the point-in-time process counts in a span, for a report.
+// The counts that the point-in-time process collects over a time span, for an incident report.
 
-/** The workers, tasks and queues that a report is about. Their harm is counted apart from the rest. */
+/** The workers, tasks and queues that a report is about. Their failures are counted separately from the rest. */
 export interface Suspects {
   readonly workers: readonly string[];
   readonly tasks: readonly string[];
@@ -77,7 +77,7 @@ export interface SpanFacts {
   readonly cut: "gap" | "time" | null;
   readonly submitted: number;
   readonly succeeded: number;
-  /** Successes a second in the minutes before the span, or null if there were too few to tell. */
+  /** Successes per second in the minutes before the span, or null if there were too few for an estimate. */
   readonly paceBefore: number | null;
   /** How long work of the kinds that succeeded before the span had to wait, and the successes in that time. */
   readonly backlog: { readonly ms: number; readonly succeeded: number };

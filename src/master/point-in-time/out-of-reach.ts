@@ -31,7 +31,7 @@ export async function outOfReach(sources: Sources, index: number): Promise<Skein
   return gone("has no state that can be rebuilt", `Wait for its next snapshot, or ${elsewhere}.`);
 }
 
-/** The first point in time from a batch on that can be rebuilt, as far as is known. */
+/** The first point in time at or after a batch that can be rebuilt, as far as is known. */
 export function firstAfter(sources: Sources, index: number): Promise<HistoryPoint | undefined> {
   return nearest(sources, (spans) => spans.find(({ first }) => first >= index)?.first);
 }

@@ -41,7 +41,7 @@ export class PointInTimeClient {
   readonly #options: PointInTimeClientOptions;
   #child: ChildProcess | undefined;
   #isBusy = false;
-  /** What begins the turn of each question that waits, oldest first. */
+  /** The wait queue, oldest first. Each callback lets one waiting query start. */
   readonly #line = new Set<() => void>();
   #cancelIdle: CancelTimer | undefined;
   #isStopped = false;
@@ -75,7 +75,7 @@ export class PointInTimeClient {
     }
   }
 
-  /** Waits in line. A question that leaves the line frees its permit at once. */
+  /** Waits in the queue. A query that leaves the queue frees its permit immediately. */
   #turn(signal: AbortSignal | undefined): Promise<void> {
     if (this.#line.size + 1 >= pastLimits.pastQuestionsMax) throw lineIsFull();
     return new Promise((resolve, reject) => {
@@ -139,7 +139,7 @@ export class PointInTimeClient {
           this.#end();
         });
       const cancels = [giveUpAfter(pastLimits.pastAnswerMs, tookTooLong)];
-      // A quick question may finish, because the process's state is of use to the next one.
+      // A short query is allowed to finish, because the next query can reuse the process's state.
       const onLeft = () =>
         cancels.push(giveUpAfter(pastLimits.pastAbandonedMs, () => asError(signal?.reason)));
       cancels.push(whenLeft(signal, onLeft));
@@ -195,7 +195,7 @@ function whenLeft(signal: AbortSignal | undefined, act: () => void): () => void 
   return () => signal?.removeEventListener("abort", act);
 }
 
-/** Makes a process the last to get the processor, and the first to be killed when memory runs out. */
+/** Gives a process the lowest CPU priority, and makes it the first to be killed when memory runs out. */
 function putLast(pid: number): void {
   const steps = [
     () => setPriority(pid, constants.priority.PRIORITY_LOW),

@@ -18,12 +18,12 @@ export interface Questions {
   whatIf: { input: WhatIfQuestion; answer: WhatIfView };
   /** Says what a task waited for. */
   waited: { input: WaitedQuestion; answer: Waited };
-  /** Rebuilds a point in time. The digest tells whether two masters agree on it. */
+  /** Rebuilds the state at a point in time. The digest shows whether two masters agree on it. */
   moment: { input: When; answer: { asOf: AsOf; digest: string } };
 }
 export type QuestionName = keyof Questions;
 
-/** Whose files the process reads. */
+/** The master whose files the process reads. */
 export interface PointInTimeOwner {
   readonly master: string;
   /** The master's own folder, which has `history` and `snapshots`. */
@@ -31,7 +31,7 @@ export interface PointInTimeOwner {
   readonly journalId: string;
 }
 
-/** How far the master had come when a question was asked. */
+/** The master's progress in the journal when the query was made. */
 export interface Present {
   readonly index: number;
   readonly wall: number;
@@ -77,7 +77,7 @@ export type PointInTimeAnswer = { readonly asOf: AsOf } & (
   | { readonly missing: MissingJob }
 );
 
-/** From one wall-clock time up to another, which is not part of it. */
+/** A range of wall-clock time, excluding its end. */
 export interface Span {
   readonly from: number;
   readonly to: number;

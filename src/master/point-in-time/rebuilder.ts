@@ -64,7 +64,7 @@ export class Rebuilder {
     this.#pauseAt = this.#machine.now() + pastLimits.pastAnswerMs * pauseShare;
   }
 
-  /** Gives up the state, so that its last user may change it. */
+  /** Hands ownership of the state to its last user, who may then change it. */
   release(): void {
     this.#held = undefined;
   }
@@ -79,7 +79,7 @@ export class Rebuilder {
     }
   }
 
-  /** Continues from the state that `rebuild` has just returned, and shows the visitor every batch. */
+  /** Continues from the state that `rebuild` has just returned, and passes every batch to the visitor. */
   async advance(held: RebuiltState, index: number, visitor: BatchVisitor): Promise<void> {
     const { files } = this.#sources;
     if (files.reach(held.state.index) >= index) await this.#apply(held, index, visitor);
@@ -90,7 +90,8 @@ export class Rebuilder {
   /** Undefined if the best start has turned out to be unusable. */
   async #startFor(index: number): Promise<RebuiltState | undefined> {
     const { files, starts } = this.#sources;
-    // A snapshot without its own batch is no point in time: after a restore, the cluster never had that state.
+    // A snapshot whose own batch is missing is not a valid point in time: after a restore, the cluster never had that
+    // state.
     const leads = (from: number) => from <= index && files.reach(from) >= index && files.has(index);
     const from = this.#held && leads(this.#held.state.index) ? this.#held.state.index : -Infinity;
     if (index - from <= nearBatches) return this.#held;
@@ -107,7 +108,7 @@ export class Rebuilder {
   async #load(start: Start): Promise<RebuiltState | undefined> {
     const { files, starts } = this.#sources;
     this.#checkMemory(Math.min(start.size, objectBytesDefault) * loadFactor);
-    // The size of the file does not tell how much of it is waiting jobs.
+    // The file's size does not show how much of it is waiting jobs, so measure the memory.
     const before = process.memoryUsage.rss();
     const state = await starts.load(start, () =>
       this.#checkMemory(process.memoryUsage.rss() - before),

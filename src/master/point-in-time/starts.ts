@@ -21,7 +21,7 @@ export interface Start {
   readonly size: number;
 }
 
-/** A smaller snapshot may use the disk's reserve, because a full disk is a reason to look at the past. */
+/** A smaller snapshot may use the disk's reserve, because a full disk is a reason to run a point-in-time query. */
 const uncheckedBytesMax = 16 * 2 ** 20;
 const chunksPerCheck = 64;
 

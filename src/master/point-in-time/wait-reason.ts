@@ -1,5 +1,5 @@
-// Names the one thing that a task waits for at a point in time. `explain` chooses the rule. Its sentences have numbers
-// that change every second, so the texts here are phrases without them, which follow "It waited 8 min".
+// Gives the single reason why a task is waiting at a point in time. `explain` chooses the rule, but its sentences contain
+// numbers that change every second. The texts here are phrases without such numbers, written to follow "It waited 8 min".
 
 import { isPausedFor } from "../../core/environments/failed-builds.ts";
 import { explain, type Reason } from "../../core/explain/explain.ts";
@@ -135,7 +135,7 @@ function lackedByAll(
   return amounts.filter(([name, amount]) => workers.every((worker) => has(worker, name) < amount));
 }
 
-/** "8 GiB" says "memory" by itself. */
+/** An amount such as "8 GiB" does not need the word "memory". */
 function amountsText(amounts: readonly Amount[]): string {
   const each = amounts.map(([name, amount]) =>
     (name === "memory" ? quantity : words)(name, amount),

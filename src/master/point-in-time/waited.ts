@@ -1,5 +1,5 @@
-// What a task waited for before its last attempt started (X10). The journal records no reasons, so this looks at
-// evenly spaced points in time of the wait, and each point in time stands for an equal share of it.
+// Finds what a task waited for before its last attempt started (X10). The journal records no reasons, so this samples the
+// state at evenly spaced times during the wait. Each sample represents an equal share of the wait.
 
 import { attemptOf, isEnded, stateOf } from "../../core/columns.ts";
 import { endOfMember } from "../../core/gangs/ends.ts";
@@ -42,7 +42,7 @@ async function wholeWait(states: Reader, question: WaitedQuestion): Promise<Span
   const from = job.createdWall + later;
   const fence = job.tasks.run?.fence[task] ?? 0;
   if (!hasStarted(job, task) || fence === 0) return { from, to: until };
-  // The state has the assignment in cluster time, which pauses while no master leads. Its batch has the clock's.
+  // The state has the assignment in cluster time, which pauses while no master leads. Its batch has the wall-clock time.
   return { from, to: (await states.at({ index: fence })).wall };
 }
 

@@ -1,4 +1,4 @@
-// Tells when a plain retry would only replay the recorded failure with which a task has ended (Q15).
+// Detects when a plain retry would only replay the recorded failure that ended a task (Q15).
 
 import { replayedFailures } from "../../core/steps/retry-plan.ts";
 import { rewind } from "../../core/steps/rewind.ts";

@@ -39,7 +39,7 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
     : {};
 }
 
-/** Failed ones come first, because they need a person. */
+/** Failed undos come first, because they need manual action. */
 export function openUndos(state: State, number: number, limit = Infinity) {
   const job = state.jobs.get(number);
   if (!job || !owesUndo(job)) return { total: 0, items: [] };
@@ -73,7 +73,7 @@ export async function undoOfTask(
   return job === undefined ? undefined : { task, job, state: "succeeded" };
 }
 
-/** Spares other jobs a search. A named task counts if any kept version of its app has the undo. */
+/** Avoids an archive search for jobs without undos. A named task may have one if any kept version of its app defines it. */
 export async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
   const spec =
     master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));

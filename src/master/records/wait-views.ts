@@ -6,7 +6,7 @@ import type { WaitView } from "../../protocol/apps/step-views.ts";
 import type { JobView } from "../../protocol/views.ts";
 
 const shownMax = 10;
-/** Programs may switch over the released kinds, so a backoff and a limit have none of their own. */
+/** Programs may switch exhaustively over the released kinds, so a backoff and a limit reuse existing kinds. */
 const kinds = {
   wait: "event",
   sleep: "sleep",

@@ -1,5 +1,6 @@
-// Decides whether a retry may run. An obstacle refuses it in any case. A risk refuses it unless the request names this
-// job and has `force`, and then becomes a warning (Q26). A bulk retry is also refused if it must fail again (Q15).
+// Decides whether a retry may run. An obstacle always causes a refusal. A risk causes a refusal unless the request names
+// this job and has `force`, in which case it becomes a warning (Q26). A bulk retry is also refused if it is certain to
+// fail again (Q15).
 
 import type { Refusal } from "../../core/refusal.ts";
 import type { RetryMode } from "../../core/steps/retry-plan.ts";
@@ -73,7 +74,7 @@ export async function planAndCheck(
   if (early.refusal && !early.isOwed) throw toError(early.refusal);
   // The plan waits for a cancelled attempt, whose report may show that it has not started and needs no undo.
   const plan = await planRetry(master, source, tasks, mode).catch((error: unknown) => {
-    // There is no reason to wait for a refusal that is certain.
+    // Do not wait if the retry is certain to be refused afterward.
     if (error instanceof StillStopping) requireForce(source, early.risks, request);
     throw error;
   });

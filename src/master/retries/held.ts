@@ -1,7 +1,7 @@
 // Retries held tasks in their own job (F9), one slice in each turn (K7).
 //
-// The key goes with the last slice. So a repeat finishes what a lost leader has begun, and does nothing once
-// all is done, even if the tasks have failed again or the job has ended.
+// The request's key is recorded with the last slice. A repeated request therefore finishes what a lost leader began, and
+// does nothing once all slices are done, even if the tasks have failed again or the job has ended.
 
 import { findKey } from "../../core/jobs/keys.ts";
 import type { RequestKey } from "../../core/entry.ts";
@@ -21,7 +21,7 @@ export interface RetryHeldTasks {
   readonly actor: Bearer;
 }
 
-/** Returns false if no such task is held, and the request is no repeat of one that retried some. */
+/** Returns false if no such task is held, unless the request repeats an earlier one that retried tasks. */
 export async function retryHeldTasks(master: Master, request: RetryHeldTasks): Promise<boolean> {
   const { job, task, key, actor } = request;
   const { known, firsts } = await readState(master, (state) => {

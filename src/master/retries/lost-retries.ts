@@ -1,4 +1,5 @@
-// The acknowledgement of lost commits lists no job that has ended, although the lost batches may have had its retry (X31).
+// Detects that lost commits may have included a job's retry (X31). Their acknowledgement does not cover this case,
+// because it lists no job that has ended.
 
 import { lossHidingRetry } from "../../core/lost-commits/exposure.ts";
 import type { Job, State } from "../../core/state.ts";

@@ -228,7 +228,7 @@ function checkReleased(state: State, { number, id }: Source, tasks: Uint32Array)
   if (tasks.some(mayRecord)) throw new StillStopping(id);
 }
 
-/** A retry from the start is the way out of a gap in the archive, so it takes the records that are there. */
+/** A retry from the start is the remedy for a gap in the archive, so it accepts incomplete records. */
 async function recordsIn(master: Master, { number: job }: Source, task: number, mode: RetryMode) {
   if (mode.kind !== "fromStart") return wholeRecords(master, { job, task }, { after: 0, count: 0 });
   const rows = await master.archive.steps(job, task, 0);

@@ -1,4 +1,5 @@
-// Foresees that a retry would replay the failure of its job or of a child, and says how to run that step again (Q15).
+// Predicts whether a retry would replay the failure of its job or of a child, and explains how to run that step again
+// (Q15).
 
 import { versionsWith } from "../../core/apps/ranks.ts";
 import { isHeld } from "../../core/flows/held.ts";

@@ -1,4 +1,4 @@
-// Says why the retry of an ended job would be refused. Whatever suggests a retry asks here first.
+// Explains why the retry of an ended job would be refused. All code that suggests a retry checks here first.
 
 import { asError } from "../../lib/as-error.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";

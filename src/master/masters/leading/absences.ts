@@ -18,13 +18,13 @@ export interface AbsencesOptions {
   readonly own: string;
   /** Undefined until the leader knows its standbys. */
   readonly live: () => readonly Standby[] | undefined;
-  /** Set where machines come and go. It tells whether a master that is away was stopped. */
+  /** Set where machines are ephemeral. It returns whether an absent master was stopped. */
   readonly excuseOf?: ((id: string) => "stopped" | "maybeStopped" | undefined) | undefined;
 }
 
 const pollMs = 10_000;
 const quickPollMs = 250;
-/** If each leader is replaced within a minute, the dead would crowd the living out of the lists of addresses. */
+/** If each leader is replaced within a minute, dead masters would otherwise displace live ones from the address lists. */
 const awayMax = 8;
 const workersPerPoll = 1_000;
 

@@ -25,7 +25,7 @@ export async function handOver(master: Master): Promise<void> {
   const { loop, database, presence } = master;
   master.isLeaving = true;
   if (database && loop.leads) await database.logs.seal();
-  // The goodbye comes early, so that no leader names this master as its successor any more.
+  // Say goodbye early, so that no leader names this master as its successor from now on.
   await Promise.all([leave(master), presence?.stop()]);
   if (database) loop.stopHolding();
 }
@@ -87,7 +87,8 @@ export function handOverIfCutOff(
   const workers = plural(standby.reach?.unserved ?? 0, "worker");
   const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore began a hand-over.`;
   log.warn(text);
-  // The hand-over ends the silence before it has lasted long enough to be an alert, and would hide its own cause.
+  // The hand-over ends the workers' silence before it has lasted long enough to raise an alert, which would hide the
+  // cause.
   const since = Math.floor(clock.wall()) - limits.cutOffMs;
   const hint = "skein master list";
   const alert = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;

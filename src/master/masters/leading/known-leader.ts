@@ -1,4 +1,4 @@
-// What a master can say about the leader and the journal: who leads, or why nobody can.
+// Reports what a master knows about the leader and the journal: which master leads, or why none can.
 
 import type { Leader } from "../../../core/state.ts";
 import type { Journal } from "../../../journal/journal.ts";
@@ -18,7 +18,7 @@ const ifRefused =
 const ifFileHangs =
   "Check the journal's disk, and whether another program holds its lock. The master then resumes automatically.";
 
-/** The other master that leads, if this one has fresh news of it. */
+/** Returns the leader if it is another master and this master has recent evidence that it is alive. */
 export function freshLeader({
   loop,
   leadership,
@@ -29,7 +29,7 @@ export function freshLeader({
   return leadership.leaderElsewhere() === undefined ? undefined : leader;
 }
 
-/** A leader whose lease has expired may have a successor, and would report that one's jobs and inputs as missing. */
+/** A leader whose lease has expired may have a successor, and would report the successor's jobs and inputs as missing. */
 export function holdsLease({ loop, leadership }: Pick<Master, "loop" | "leadership">): boolean {
   return loop.leads && leadership.newsAgeMs() <= limits.leaseMs;
 }

@@ -1,9 +1,9 @@
-// Finds out that the workers can reach a standby, but not the leader (L8). Each standby says in its `standing` how
-// many workers reach it, so the rule is the same over a connection and through the database.
+// Detects that the workers can reach a standby, but not the leader (L8). Each standby reports in its `standing` message
+// how many workers reach it, so the same rule applies over a connection and through the database.
 //
-// The lead moves only to a master that clearly more workers reach, so in a stable network it cannot move back. A fault
-// may also follow the lead, as when only a leader's traffic overloads a link. So a process that has yielded waits
-// longer each time, up to an hour, until it has led for a minute without a better standby.
+// Leadership moves only to a master that clearly more workers can reach, so in a stable network it cannot move back. A
+// fault may also affect whichever master leads, as when only a leader's traffic overloads a link. A process that has
+// handed over therefore backs off, up to an hour, until it has led for a minute without a better standby.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -1,11 +1,12 @@
-// Finds out that a platform's router has moved on from the leader to a standby (L14).
+// Detects that a platform's router now sends requests to a standby instead of the leader (L14).
 //
 // Some platforms route only to the new instance as soon as it is ready, and stop the old one a minute later. Others
 // route only to the old one for minutes. So neither age nor readiness says who should lead. Only the requests do: the
 // leader yields to a standby that keeps refusing them while the leader gets none.
 //
-// The router may return to a master that has yielded, as when a deploy is canceled. But one that prefers the instance
-// with fewer connections always does so. The lead therefore returns only to end an outage, and later each time.
+// The router may return to a master that has yielded, as when a deploy is canceled. But a router that prefers the
+// instance with fewer connections always does so. Leadership therefore moves back only to end an outage, and after a
+// longer delay each time.
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { AnnouncedStandby, Refusals } from "../peers/presence.ts";
@@ -17,7 +18,7 @@ const refusalsMin = 18;
 const perSecondMax = 8;
 /** Workers reconnect more often than this. After such a pause, nobody is waiting any more. */
 const pauseMs = 5_000;
-/** The outage after which the lead first returns. An application's calls wait longer than this. */
+/** How long an outage must last before leadership first moves back. An application's calls wait longer than this. */
 const returnMs = 20_000;
 
 export class RouterWatch {

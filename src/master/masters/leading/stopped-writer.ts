@@ -7,8 +7,9 @@
 // - It is stopped, not busy: two checks in a row find it in the same stop.
 // - A lease has passed without a batch, and the journal was read between the two checks.
 //
-// A stop can also tear the header of the WAL's index. Then nobody can read, so nobody stands. The proof is then that
-// one stop has held the lock for a lease.
+// Stopping a process can also leave the header of the WAL index half written. No master can then read the journal, so
+// none stands for election. In that case it is proof enough that the process has held the lock, without resuming, for a
+// lease.
 //
 // Where the kernel does not report lock holders, a further lease without a response from the journal is the
 // proof.

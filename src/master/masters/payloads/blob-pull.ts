@@ -1,5 +1,6 @@
-// Copies the blobs that other masters keep (B13). The journal does not say which those are, so each master is asked
-// for its list. A master that lacks one may be the only one left when the others' disks are replaced.
+// Copies the blobs that other masters keep (B13). The journal does not record which blobs those are, so each master is
+// asked for its list. Every master needs them all, because it may be the only one left when the others' disks are
+// replaced.
 
 import { text } from "node:stream/consumers";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
@@ -43,7 +44,7 @@ async function listOf(address: string, { token, dialer }: PeerAccess): Promise<s
   try {
     return await text(await openFromPeer(address, peerBlobsPath, { token, dialer }));
   } catch {
-    // That master is away. The leader's repair still finds what it alone has.
+    // That master is unreachable. The leader's repair still finds the blobs that only that master has.
     return "";
   }
 }

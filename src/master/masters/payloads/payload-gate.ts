@@ -49,8 +49,8 @@ export class PayloadGate<Message> {
   }
 
   /**
-   * A result is never refused: it waits as long as the session lives. If no master has its payload, it
-   * passes.
+   * A result is never refused: it waits for as long as the session lasts. If no master has its payload, the result is
+   * delivered anyway.
    */
   #wait(named: readonly string[]): void {
     this.#isWaiting = true;
@@ -66,7 +66,7 @@ export class PayloadGate<Message> {
       }
     };
     const again = (error: unknown) => {
-      // Only a leader can store. The session of any other master knows what to do with the message.
+      // Only a leader can store payloads. On any other master, the session itself handles the message.
       if (error instanceof SkeinError && error.code === "not_leading") secured();
       else if (!this.#isClosed) this.#wait(named);
     };

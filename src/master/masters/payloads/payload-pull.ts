@@ -22,9 +22,9 @@ export interface PullOptions {
 
 /** Checking this many hashes takes about a millisecond. */
 const sliceHashes = 5_000;
-/** The background queues this many copies at once, so that an urgent one does not wait behind all of them. */
+/** The background fetch queues only this many copies at a time, so that an urgent copy does not wait behind all of them. */
 const sliceCopies = 32;
-/** A wrong guess at silence only costs a second copy, so the time is short. */
+/** Mistaking a slow master for a silent one only costs a second copy, so the timeout is short. */
 const silentMs = 300;
 const pollMs = 25;
 

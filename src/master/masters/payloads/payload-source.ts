@@ -20,7 +20,7 @@ export class PayloadSource {
   readonly #signal: AbortSignal;
   readonly #copying = new Map<string, Promise<void>>();
   readonly #limit = pLimit({ concurrency: limits.payloadCopiesMax, rejectOnClear: true });
-  /** The start of the wait for the next byte. It outlasts a request that got no response. */
+  /** When the wait for the next byte began. A request that ends without a response does not reset it. */
   #awaitedSince: number | undefined;
 
   constructor(address: string, options: PayloadSourceOptions, signal: AbortSignal) {
@@ -29,12 +29,12 @@ export class PayloadSource {
     this.#signal = signal;
   }
 
-  /** How long this master has owed a response or its next byte. */
+  /** How long this source has been silent while a response or its next byte was expected. */
   get silentMs(): number {
     return this.#awaitedSince === undefined ? 0 : performance.now() - this.#awaitedSince;
   }
 
-  /** Resolves when the try is over, whatever came of it. Concurrent calls share a copy. */
+  /** Resolves when the attempt ends, whether or not it succeeded. Concurrent calls share one copy. */
   copy(hash: string): Promise<void> {
     const copying =
       this.#copying.get(hash) ?? this.#inTurn(hash).finally(() => this.#copying.delete(hash));
@@ -72,7 +72,7 @@ export class PayloadSource {
       log.info("failed to copy a payload", { hash, from, why: asError(error).message });
       if (error instanceof SkeinError) this.#answered();
       else if (this.silentMs > limits.suspectAfterMs) {
-        // Each waiting copy would sit out the same timeout.
+        // Every queued copy would wait for the same timeout.
         this.#limit.clearQueue();
       }
     }

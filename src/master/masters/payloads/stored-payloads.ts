@@ -23,7 +23,7 @@ export interface StoredPayloadsOptions {
   readonly isBlob: (hash: string) => boolean;
 }
 
-/** A waiting report tries again at once, so a failure is held back for this long. */
+/** A waiting report retries immediately, so a failure is delayed by this long to avoid a busy loop. */
 const failureMs = 500;
 
 export class StoredPayloads {
@@ -92,7 +92,7 @@ export class StoredPayloads {
     }
   }
 
-  /** Deletes the cached payloads beyond the limit, those first that were not asked for longest. */
+  /** Deletes the cached payloads that exceed the limit, least recently requested first. */
   async evict(askedAt: ReadonlyMap<string, number>): Promise<void> {
     const { payloads } = this.#options;
     if (payloads.usage().bytes <= limits.payloadCacheBytesMax) return;

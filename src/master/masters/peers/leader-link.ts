@@ -68,7 +68,7 @@ export class LeaderLink {
     this.#leader = leader?.id === this.#ports.identity.id ? null : leader;
     if (isSameProcess(before, this.#leader)) return this.#judge(this.#call?.welcome ?? null);
     this.#leave("this master is following another leader");
-    // The cut says nothing about the next leader, so clients are sent there at once.
+    // The lost connection says nothing about the next leader, so clients are redirected there immediately.
     if (this.#leader) this.#cutAt = -Infinity;
     this.#stood = false;
     this.#failures = 0;
@@ -188,7 +188,7 @@ export class LeaderLink {
 
   #judge(welcome: PeerWelcome | null): void {
     if (!welcome || !this.#leader || welcome.leads) return;
-    // In an earlier term it cannot know yet that it leads. A later term will show in the journal.
+    // A master in an earlier term cannot know yet that it leads. A later term will appear in the journal.
     if (welcome.term === this.#leader.term) this.#gone("it is not the leader");
   }
 

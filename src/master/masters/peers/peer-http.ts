@@ -78,7 +78,7 @@ export async function openFromPeer(address: string, path: string, get: PeerGet):
   return (await fetchFromPeer(address, path, get)).body;
 }
 
-/** Closes a body whose rest is not needed. */
+/** Closes a body without reading the rest of it. */
 export function drop(body: Readable): void {
   body.on("error", () => {}).destroy();
 }

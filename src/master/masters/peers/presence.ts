@@ -42,7 +42,7 @@ export interface Refusals {
   readonly refusedMs: readonly number[];
   /** How often it has handed over because the router or the workers reached only another master. */
   readonly yields: number;
-  /** Whether it has not led since it handed over for the workers' sake (L8). */
+  /** Whether it handed over because the workers could not reach it, and has not led since (L8). */
   readonly wasCutOff?: boolean | undefined;
 }
 
@@ -75,7 +75,7 @@ export class Presence {
   readonly #ticks: Deadline;
   #read: { readonly term: number; readonly standbys: readonly AnnouncedStandby[] } | undefined;
   #hasRow = false;
-  /** When this standby first tried to tell a leader that does not know it. */
+  /** When this standby first tried to announce itself to a leader that does not list it as a member. */
   #nonMemberSince = Infinity;
   #apartSince: number | undefined;
   #namesake: Namesake | undefined;
@@ -123,7 +123,7 @@ export class Presence {
     return this.#ports.isMember(identity) || clock.now() - this.#nonMemberSince >= waitMs;
   }
 
-  /** A leader is silent for a good reason if it believes that it is alone, or if the database has just returned. */
+  /** Whether the leader's silence is expected: it believes that it is alone, or the database has just recovered. */
   get excusesSilence(): boolean {
     if (this.#ports.isLinked()) return false;
     return !this.isNoticed || this.#ports.clock.now() - this.#ports.steadySince() < noticeMs;

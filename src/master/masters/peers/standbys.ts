@@ -184,8 +184,8 @@ export class Standbys {
   }
 
   #greet(session: Session, hello: PeerHello): void {
-    // An alias of the leader's address has led this process to itself. The welcome tells it so, whereas a
-    // refusal would keep it from running for election.
+    // This process has dialed itself through an alias of the leader's address. It learns that from the welcome, whereas a
+    // refusal would keep it from standing for election.
     const { identity } = this.#ports;
     if (hello.id === identity.id && hello.incarnation === identity.incarnation) {
       return this.#welcome(session);
@@ -244,7 +244,7 @@ export class Standbys {
   #stands(session: Session, standby: Standby, said: PeerStanding): void {
     const difference = Math.round(said.wall - this.#ports.clock.wall());
     session.clocks = [...session.clocks.slice(1 - clocksKept), difference];
-    // A late message makes its sender's clock look behind, so the greatest difference is the truest.
+    // A delayed message makes its sender's clock appear behind, so the greatest difference is the most accurate.
     const clockMs = Math.max(...session.clocks);
     session.standby = { ...standby, ...progressOf(standby.id, said), clockMs };
     this.#ports.onStanding(session.standby);

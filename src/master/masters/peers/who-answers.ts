@@ -53,7 +53,10 @@ export async function namesakeAnswers(addresses: readonly string[], asks: Asks):
   return found.some(({ master }) => master.id === asks.identity.id);
 }
 
-/** Finds a master without its token. By TLS it must have this key. A plain address is on loopback, and has none. */
+/**
+ * Detects a master without using its token. Over TLS it must have this key. A plain address is on loopback, and has no
+ * key.
+ */
 export async function requiresAuthentication(address: string, pin: string): Promise<boolean> {
   const dialer = new Dialer(address.startsWith("https:") ? { pin } : {});
   const signal = AbortSignal.timeout(connectMs + answerMs);

@@ -1,4 +1,4 @@
-// The virtual time of a replay: what is to happen when, and who waits for which job.
+// The event queue of a replay: the actions that are scheduled in virtual time, and those that wait for a job.
 
 import { Heap } from "../../../core/placement/heap.ts";
 import type { Turn } from "../../../core/turn.ts";
@@ -8,7 +8,7 @@ type Act = (turn: Turn) => void;
 
 interface Planned {
   readonly time: number;
-  /** Acts with the same time keep their order, so a replay always gives the same numbers. */
+  /** Actions with the same time keep their order, so a replay always gives the same numbers. */
   readonly order: number;
   readonly act: Act;
 }
@@ -29,7 +29,7 @@ export class ReplayScheduler {
     this.#planned.push({ time, order: this.#order++, act });
   }
 
-  /** Performs all that is due, also what is planned meanwhile. */
+  /** Performs all actions that are due, including those that are scheduled while it runs. */
   perform(turn: Turn): void {
     while (this.nextTime <= turn.time) this.#planned.pop()?.act(turn);
   }

@@ -48,7 +48,7 @@ export class Budget {
     throw tooLarge(message, 0, 0);
   }
 
-  /** Up to `fitWall`, the span was small enough. */
+  /** `fitWall` is the latest end time with which the span was still within the limits. */
   checkSize({ tasks, jobs }: Size, sinceWall: number, fitWall: number): void {
     const { replayTasksMax, replayJobsMax } = this.#limits;
     if (tasks <= replayTasksMax && jobs <= replayJobsMax) return;

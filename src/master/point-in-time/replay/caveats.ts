@@ -1,4 +1,4 @@
-// Says why a change is not shown (X24), and what the numbers of a replay assume.
+// Explains why the effect of a change is not shown (X24), and lists the assumptions behind a replay's numbers.
 
 import { stateOf } from "../../../core/columns.ts";
 import { isAway } from "../../../core/workers/worker.ts";
@@ -15,7 +15,7 @@ import type { Recorder } from "./recorder.ts";
 /** Smaller differences are noise, however short or idle the work was. */
 const noise = { ms: 100, cpuShare: 0.01 };
 
-/** Why the replay without a change is too far from reality, if it is. */
+/** Returns how the baseline replay differs too much from what really happened, or undefined if it does not. */
 export function unlikeReality(actual: Measured, replayed: Measured): string | undefined {
   const lengthOf = ({ endedTime }: Measured) => endedTime - actual.beganTime;
   const checks = [
@@ -32,7 +32,7 @@ export function unlikeReality(actual: Measured, replayed: Measured): string | un
   return undefined;
 }
 
-/** Why the load says nothing about other numbers of workers, if that is so. */
+/** Returns why the load cannot predict the effect of more or fewer workers, or undefined if it can. */
 export function unfitForWorkers({ runTimes, workers }: Recorder): string | undefined {
   const work = [...workers.values()].map(
     ({ info }) => [info, runTimes.work.get(info.id) ?? 0] as const,
@@ -60,7 +60,7 @@ function overheadText(share: number): string {
   return `The tasks' own code ran for only ${percent(1 - share)} of the time that they occupied a slot`;
 }
 
-/** Describes the tasks that count and that a finished replay has left behind, if there are any. */
+/** Describes the measured tasks that had not ended when the replay finished, if there are any. */
 export function leftBehind(state: State, all: Counted): string | undefined {
   const workers = [...state.workers.values()].filter((worker) => !isAway(worker));
   const left: { job: Job; task: number; count: number }[] = [];
@@ -90,7 +90,7 @@ function needsOf({ amounts, spec }: Job): string {
   return [...amounts.map(([name, amount]) => words(name, amount)), ...labels].join(", ");
 }
 
-/** What the load itself leaves open. `state` is the one at the end of the span. */
+/** The assumptions that a replay must make where the load lacks information. `state` is the state at the end of the span. */
 export function assumptions(recorder: Recorder, actual: Measured, state: State): string[] {
   const { runTimes, programs, seen } = recorder;
   const { following, ambiguous } = programs.counts;

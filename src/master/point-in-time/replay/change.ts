@@ -84,7 +84,7 @@ function workerChange(count: number, { recorder, actual }: Baseline): Omit<Chang
   return { ...noChange, removed: new Set(ids), text, note };
 }
 
-/** How long the worker was there while the work continued. */
+/** How long the worker was present during the measured work. */
 function presentMs({ stays }: WorkerPresence, { beganTime, endedTime }: Measured): number {
   const parts = stays.map(({ from, to }) => Math.min(to, endedTime) - Math.max(from, beganTime));
   return parts.reduce((sum, ms) => sum + Math.max(0, ms), 0);

@@ -1,4 +1,4 @@
-// What a replay takes from the history, and what the core decides again (X20).
+// Defines a replay's load: the inputs that it takes from the history, as opposed to what the core decides again (X20).
 
 import type { Entry, EntryKind } from "../../../core/entry.ts";
 import type { Request } from "../../../core/machine.ts";
@@ -18,7 +18,7 @@ const loadKinds = [
   "keyNoted",
   "queueSet",
   "serviceSet",
-  // A schedule comes due when it came due. The core decides again whether a run starts.
+  // A schedule is due at its recorded time. The core decides again whether a run starts.
   "scheduleChanged",
   "scheduleFired",
   // The core refuses some requests without these. A run of a schedule needs its owner's token.
@@ -79,15 +79,15 @@ export interface JobLoad {
   readonly id: JobId;
   readonly spec: JobSpec;
   readonly createdTime: number;
-  /** A schedule made it, so the core makes it again. */
+  /** A schedule created the job, so the core creates it again. */
   isFired: boolean;
-  /** A job that it needs had failed before it came. */
+  /** One of its dependencies had already failed when it was submitted. */
   isDoomed: boolean;
   /** Set if its program waited for other jobs before it sent this one (X22). */
   follows?: SubmitTrigger | undefined;
   /** Its parts, its close and its cancels. */
   readonly changes: JobChange[];
-  /** Task → the times at which a person let it try again. */
+  /** Task → the times at which a user retried it manually. */
   manualRetries?: Map<number, number[]>;
   /** By task: its first run. */
   readonly runs: (Run | undefined)[];
@@ -96,7 +96,7 @@ export interface JobLoad {
 }
 
 export interface SubmitTrigger {
-  /** The job comes `pauseMs` after all of these jobs have done that. */
+  /** The job is submitted `pauseMs` after all of these jobs have reached this milestone. */
   readonly what: "submitted" | "ended";
   readonly jobs: readonly JobId[];
   readonly pauseMs: number;
@@ -119,7 +119,7 @@ export interface ChildAction extends Delay {
   readonly child: JobId;
 }
 
-/** An attempt that ended by itself. Its delay is that of its end. */
+/** An attempt that ended without being interrupted. Its `Delay` says when it ends. */
 export interface Run extends Delay {
   ms: number;
   /** The part of its time on a slot in which its code did not run. */

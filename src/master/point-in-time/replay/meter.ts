@@ -1,7 +1,7 @@
 // Measures one run of a load. The same meter reads the history and the replays, so their numbers can be compared.
 //
-// Only the tasks that really ran to their end within the span count. The others take room in a replay, but
-// nobody knows how long they would have taken.
+// Only the tasks that really ran to their end within the span are measured. The others use capacity in a replay, but
+// their run times are unknown.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
@@ -16,7 +16,7 @@ export type Counted = Map<JobId, true[]>;
 
 export interface Measured {
   readonly tasks: number;
-  /** When the first of their jobs came, and when the last task ended, in cluster time. */
+  /** When the first job of the measured tasks was submitted, and when the last task ended, in cluster time. */
   readonly beganTime: number;
   readonly endedTime: number;
   readonly waitMedianMs: number;

@@ -14,12 +14,12 @@ interface Program {
   unfinished: number;
   sentTime: number;
   endedTime: number;
-  /** Its last job followed others, so the jobs that it sends along with that one do, too. */
+  /** The program's last job was triggered by earlier jobs, so the jobs that it sends together with that job are too. */
   isFollowing: boolean;
 }
 
 export class Programs {
-  /** The jobs that follow others, and those that may have but are taken to come when they came. */
+  /** The jobs that were triggered by earlier jobs, and the ambiguous ones, which are replayed at their recorded times. */
   readonly counts = { following: 0, ambiguous: 0 };
   readonly #byClient = new Map<string, Program>();
   readonly #byJob = new Map<JobId, Program>();
@@ -36,7 +36,7 @@ export class Programs {
     }
   }
 
-  /** Notes a job that is no child, and says what it has waited for. */
+  /** Records a top-level job, and returns what its program waited for before submitting it. */
   sent(id: JobId, by: string, key: RequestKey | null, time: number): SubmitTrigger | undefined {
     // The rows of the outbox come from any number of programs, none of which waits for a result.
     const isOfClient = key?.kind === "client" && key.client !== outboxClient;

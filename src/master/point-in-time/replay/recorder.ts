@@ -26,13 +26,13 @@ export interface Times {
   readonly wall: number;
 }
 
-/** Attempts count as tasks, and all that arrives from outside counts as jobs. */
+/** Each attempt counts as a task, and each arrival from outside counts as a job. */
 export interface Size {
   readonly tasks: number;
   readonly jobs: number;
 }
 
-/** A worker, and when it was there. */
+/** A worker, and the periods in which it was present. */
 export interface WorkerPresence {
   readonly info: WorkerInfo;
   readonly stays: { readonly from: number; to: number }[];
@@ -58,7 +58,7 @@ export class Recorder {
     hasBlobs: false,
   };
   readonly #state: State;
-  /** The beginning, and each point in time before which cluster time had stood still (T1). */
+  /** The start of the span, and each point at which cluster time resumed after a pause (T1). */
   readonly #clock: [Times, ...Times[]];
   readonly #checkSize: (size: Size) => void;
   #entries: Entry[] = [];
@@ -161,7 +161,7 @@ export class Recorder {
   }
 
   #addJob({ id, spec: whole }: Pick<JobLoad, "id" | "spec">, createdTime: number): JobLoad {
-    // A replay takes an undo for an ordinary job, which comes when it came.
+    // A replay treats an undo as an ordinary job that is submitted at its recorded time.
     const { undoOf: _undoOf, ...spec } = whole;
     const job = { id, spec, createdTime, isFired: false, isDoomed: false, changes: [], runs: [] };
     this.load.jobs.set(id, job);
@@ -172,7 +172,7 @@ export class Recorder {
     const { id, spec, key } = entry;
     if (spec.serves) return;
     const job = this.#addJob(entry, time);
-    // A child comes when its parent submits it.
+    // A child is not an arrival, because its parent submits it during the replay.
     if (spec.childOf) return;
     if (!spec.scheduled) job.follows = this.programs.sent(id, spec.by, key, time);
     this.load.arrivals.push({ time, kind: "job", job });

@@ -34,7 +34,7 @@ export interface ReplayPlan {
 
 const tasksMax = 20_000;
 const nobody: ReadonlySet<number> = new Set();
-/** A replica without room would have the core poll ten times a second, for the whole span. */
+/** Without this bound, a replica that cannot be placed would make the core poll ten times per second for the entire span. */
 const reconcileEveryMs = 1_000;
 /** Longer than any wait of the core's own, such as that for a reservation or for a new version. */
 const graceMs = 900_000;
@@ -108,7 +108,7 @@ export class Replay {
     );
   }
 
-  /** Shows a batch to the meter, to the clients and to the replicas. */
+  /** Passes a batch to the meter, the clients and the replicas. */
   #follow({ entries, effects, time }: Turn): void {
     this.#meter.batch(entries, effects);
     for (const entry of entries) if (entry.kind === "asking") this.#clients.held(entry);
@@ -158,7 +158,7 @@ export class Replay {
     if (worker && !isAway(worker)) emit(turn, { ...entry, worker: worker.number });
   }
 
-  /** Other tasks are on the worker than were really there, so none of them is blamed for its death. */
+  /** The replay may have placed other tasks on the worker than really ran there, so no task is charged for its death. */
   #lose(turn: Turn, { id, incarnation }: WorkerInfo): void {
     const worker = this.state.workerNumbers.get(id) ?? 0;
     const how = { reason: "it left", gone: true, silent: false, started: [] };

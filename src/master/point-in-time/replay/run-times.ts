@@ -1,9 +1,9 @@
 // Reads from the history how long each attempt took, and how it ended (X21).
 //
-// An attempt takes as long as it held its slot: from when the core made it active until its report. That
-// includes the messages, the start of its process and the fetching of its data, but not its wait in a line.
-// Attempts that were sent ahead are reported in bulk, so only the sum of their times is known. Each of those
-// takes as long as its code ran, plus its job's average overhead.
+// An attempt's run time is how long it held its slot: from when the core made it active until its report. That includes
+// the messages, the start of its process and the fetching of its data, but not its time in a wait queue. Attempts that
+// were sent ahead are reported in bulk, so only the sum of their times is known. Each of those is given the run time of
+// its code, plus its job's average overhead.
 
 import { workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
@@ -40,7 +40,7 @@ interface Open {
 export class RunTimes {
   /** Worker id → the time for which attempts held its slots. */
   readonly work = new Map<string, number>();
-  /** Of the attempts that began and ended in the span: their time on slots, and how much of it their code ran. */
+  /** Totals for the attempts that began and ended in the span: their time on slots, and the part in which their code ran. */
   readonly totals = { attempts: 0, failures: 0, slotMs: 0, codeMs: 0 };
   readonly #state: State;
   readonly #load: Load;
@@ -164,7 +164,8 @@ export class RunTimes {
     const waited = this.#ends.filter(
       ({ attempt: one }) => !one || one.startedTime !== one.assignedTime,
     );
-    // The time of an attempt that started at once covers those behind it, if they are reported together.
+    // The time of an attempt that started immediately includes the attempts queued behind it, if they are reported
+    // together.
     const inBulk = new Set(waited.map(lineOf));
     for (const end of this.#ends) this.#keep(end, time, inBulk.size > 0 && inBulk.has(lineOf(end)));
     this.#ends = [];
@@ -193,7 +194,8 @@ export class RunTimes {
       this.totals.codeMs += codeMs;
     }
     if (!inBulk) return;
-    // An attempt that began before the span shares only its time in the span. It may have waited in a line earlier.
+    // An attempt that began before the span contributes only its time within the span. It may have been queued before
+    // that.
     run.ms = earlierMs > 0 ? Math.min(slotMs, earlierMs + codeMs) : codeMs;
     run.overheadMs = run.ms - codeMs;
     open.ahead.push(run);

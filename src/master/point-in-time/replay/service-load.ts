@@ -1,5 +1,5 @@
-// Services in a replay. What people and the scaling policy asked for is load, and the core places the replicas
-// again. Calls are not journaled, so a virtual replica is ready at once, has no calls, and only takes room.
+// Replays services. The requests of users and of the scaling policy are load, and the core places the replicas again.
+// Calls are not journaled, so a virtual replica is ready immediately, serves no calls, and only uses capacity.
 
 import { decide, type Request } from "../../../core/machine.ts";
 import { needsRoom, replicasOf } from "../../../core/services/replicas.ts";
@@ -27,7 +27,7 @@ export function serviceRequest(
     }
     case "rolledBack":
       return { ...set, change: { version: change.version, replicas } };
-    // A virtual replica never fails, so a deploy that failed is taken back.
+    // A virtual replica never fails, so a deploy that really failed is rolled back explicitly.
     case "failed":
       if (record.current === 0) return { kind: "scaleService", name, wanted: 0, why: "" };
       return { ...set, change: { version: record.current } };
@@ -47,7 +47,7 @@ export function serviceRequest(
 
 const nowhere = { local: "", via: "", pin: "" };
 
-/** Says for the workers and the gateways what has become of a service's replicas. */
+/** Reports the status of a service's replicas to the core, on behalf of the workers and the gateways. */
 export function answerReplicas(turn: Turn, name: string): void {
   const service = turn.state.services.get(name);
   if (!service) return;

@@ -1,6 +1,6 @@
-// Follows which attempts hold a slot, and which are queued on a worker. The core counts only how many of a job
-// are active on a worker. They start in the order sent (W8), so that number says which ones they are.
-// The history and the replays are both read this way, so a run time means the same in both.
+// Tracks which attempts hold a slot, and which are queued on a worker. The core only counts how many attempts of a job
+// are active on a worker. Attempts start in the order sent (W8), so that count identifies the active ones. The history
+// and the replays are both read this way, so a run time means the same in both.
 
 import { attemptOf, sinceOf } from "../../../core/columns.ts";
 import { tasksOn } from "../../../core/on-worker.ts";

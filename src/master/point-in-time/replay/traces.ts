@@ -4,7 +4,7 @@
 import type { JobId } from "../../../protocol/ids.ts";
 import type { Delay, ChildAction } from "./load.ts";
 
-/** It lasts through attempts that are interrupted, because the next one finds their children (F2). */
+/** A trace spans interrupted attempts, because the next attempt claims their children (F2). */
 export class Trace {
   readonly steps: ChildAction[] = [];
   readonly #awaited = new Set<JobId>();

@@ -15,7 +15,7 @@ export class VirtualClients {
   readonly #state: State;
   readonly #load: Load;
   readonly #agenda: ReplayScheduler;
-  /** How jobs have ended. A job may have left the state before another one comes after it. */
+  /** How each job ended. A job may have left the state before a job that depends on it is submitted. */
   readonly #ends = new Map<JobId, string>();
   /** "job/task" → the number of the task's manual retries. */
   readonly #retried = new Map<string, number>();
@@ -75,7 +75,7 @@ export class VirtualClients {
     this.submitted.reach(id, time);
   }
 
-  /** Whoever waits for a job that was skipped or refused continues. */
+  /** Unblocks everything that waits for a job that was skipped or refused. */
   #neverRuns(id: JobId, time: number): void {
     this.submitted.reach(id, time);
     this.ended.reach(id, time);

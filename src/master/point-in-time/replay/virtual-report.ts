@@ -1,4 +1,4 @@
-// Tells the core how attempts have ended, as a worker's report does.
+// Reports the ends of attempts to the core, as a real worker's report does.
 
 import { decide } from "../../../core/machine.ts";
 import type { Worker } from "../../../core/state.ts";

@@ -24,7 +24,7 @@ interface Progress {
   time: number;
   /** When the children that it has waited for ended, in order. */
   readonly childEnds: number[];
-  /** It needs more of them to end before its next step. */
+  /** More children must end before the attempt's next step. */
   isBlocked: boolean;
 }
 
@@ -35,7 +35,7 @@ export class VirtualWorkers {
   readonly #agenda: ReplayScheduler;
   readonly #clients: VirtualClients;
   readonly #slots: Slots;
-  /** The first run of a task that has used it up → the run that its next attempt repeats. */
+  /** Maps a task's first run, once that has been replayed, to the run that the task's next attempt repeats. */
   readonly #nextRuns = new Map<Run, Run | undefined>();
   /** Worker → what its next report says. */
   readonly #ends = new Map<number, VirtualEnd[]>();
@@ -170,7 +170,7 @@ export class VirtualWorkers {
     const isLast = run.code === endReasons.succeeded.code && !run.next;
     if (first && !isLast) this.#nextRuns.set(first, run.next);
     this.#end(attempt, run.code, 1_000 * Math.max(0, time - startedTime - run.overheadMs));
-    // A slot continues with its line without asking the leader, which hears of many tiny tasks at once.
+    // A slot starts its next queued attempt without asking the leader, so many tiny tasks are reported together.
     if (this.#state.workers.get(worker)?.ahead[0]?.job !== job.number) return;
     const [next] = this.#slots.waiting(worker, job.number);
     if (next) this.#begin(this.#slots.start(next, time), time);

@@ -1,5 +1,5 @@
-// Answers a what-if: reads the load of a span, replays it as it was, and replays it with the change. The effect
-// of the change is the difference between the two replays, and reality stands beside them (X23).
+// Answers a what-if query: reads the load of a span, replays it unchanged, and replays it with the change. The effect of
+// the change is the difference between the two replays. The real measurements are shown for comparison (X23).
 
 import { present } from "../../../core/invariants.ts";
 import { availableMemory } from "../../../lib/capacity.ts";

@@ -109,15 +109,15 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   mayBeLinked(job: JobNumber, id: JobId): Promise<boolean>;
   /** Whether any other job has, or has had, this caller's id. */
   sharesCallerId(job: JobNumber, caller: CallerRef): Promise<boolean>;
-  /** See `isPlainFailure`. False says nothing. */
+  /** See `isPlainFailure`. A false result is inconclusive. */
   isPlainFailure(job: JobNumber): Promise<boolean>;
   /** Returns the job with its input if `isPlainFailure` holds. */
   plainFailure(job: JobNumber): Promise<PlainFailure | undefined>;
-  /** The rows of those of these jobs that it has, before any batch that is added after this call. */
+  /** The rows of the given jobs that the archive has. They do not reflect any batch that is added after this call. */
   jobRows(jobs: readonly JobNumber[]): Promise<readonly JobRow[]>;
   /** Unlike `jobs`, it counts nothing, so a page costs the same however many follow. */
   tenantJobs(query: TenantJobsQuery): Promise<TenantJobs>;
-  /** For each caller's id, its newest job, unless that has given the id up. */
+  /** For each caller's id, its newest job, unless that job has released the id. */
   callerJobs(
     callers: readonly CallerRef[],
     detail?: CallerDetail,

@@ -1,7 +1,7 @@
 // The facts about attempts in the archive, and the cache's index, which is made from them.
 //
-// The index has one entry for each submitter and key. A computed result replaces it. A hit moves it to the newer
-// job, unless it was replaced meanwhile. It goes with the job that it points to.
+// The index has one entry for each submitter and key. A computed result replaces the entry. A cache hit points it to the
+// newer job, unless it was replaced meanwhile. An entry is deleted with the job that it points to.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { AttemptFacts, CacheKey, CacheOrigin } from "../../../protocol/compute/facts.ts";
@@ -10,7 +10,7 @@ import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
 export type FactsRecorded = Extract<Effect, { kind: "facts" }>;
 
 export interface FactReads {
-  /** Those of `count` tasks, or else of one. They are in the order of the tasks, and then of the attempts. */
+  /** The facts of `count` tasks, or of one task by default. They are ordered by task, and then by attempt. */
   facts(job: number, task: number, count?: number): Promise<readonly AttemptFacts[]>;
   /** The entry with this key, or else the newest with the same input. */
   cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;

@@ -171,7 +171,7 @@ function fromOutcome(
     ended: wall,
     micros,
     logBytes,
-    // Copy the value, so that it does not carry the whole block along.
+    // Copy the value, so that it does not keep a reference to the entire block.
     error: failed ? value.slice() : null,
   };
 }
@@ -180,7 +180,7 @@ function fromOutcome(
 export function attemptStateOf(code: number): EndState | "lost" | "given_back" {
   if (code === endReasons.workerLost.code) return "lost";
   if (code === endReasons.givenBack.code || code === endReasons.drained.code) return "given_back";
-  // No state says more, and programs would not know a new one. The reason tells the rest.
+  // No existing state fits better, and programs would not recognize a new one. The end reason has the details.
   if (code === endReasons.suspended.code || code === endReasons.parked.code) return "given_back";
   return endReason(code).state;
 }

@@ -1,5 +1,5 @@
-// Decides which errors are of one kind. People retry a kind as a whole, so a declined payment must never share one
-// with an outage. Only what identifies a job's subject is ignored, and text that could be a code is kept.
+// Groups errors into kinds. Users retry all jobs of a kind together, so a declined payment must never be grouped with an
+// outage. Only text that identifies a job's subject is ignored, and text that could be an error code is kept.
 
 import { causePrefix, endReason, type TaskError } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";

@@ -1,5 +1,5 @@
-// The few fields by which a job is selected and related to others. Changes of many jobs read these, because
-// a job's entire JSON costs several times as much to build, send and parse.
+// The few fields by which a job is selected and related to others. Bulk operations read these, because a job's entire
+// JSON costs several times as much to build, send and parse.
 
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { isEndState, type EndState, type JobSpec } from "../../../protocol/model.ts";
@@ -26,7 +26,7 @@ export interface JobHead
   readonly hasUpstream?: true;
   /** The seed of its step keys, unless that is its id. */
   readonly seed?: string;
-  /** It has the label of a flow, without which no parent's retry can need it. */
+  /** It has the flow label. A parent's retry can need only jobs with that label. */
   readonly isInFlow?: true;
   readonly isInvoked?: true;
   readonly isIncomplete?: true;

@@ -101,7 +101,7 @@ export function factsOf(job: Job): JobFacts {
   return { id, spec: kind.key, own, labels, created, progress, caller };
 }
 
-/** The fields that name the job which has taken over from this one, by how it has. */
+/** For each kind of takeover, the field that names the job that has taken over from this one. */
 export const takeoverFields = {
   retried: "retriedBy",
   replaced: "replacedBy",

@@ -1,5 +1,5 @@
-// What tells small jobs apart in a list: a job's first input and its error, and the errors that many jobs have in
-// common. This file does no I/O.
+// Summarizes jobs for lists: a job's first input and its error, which distinguish small jobs, and the errors that many
+// jobs have in common. This file does no I/O.
 
 import { hash } from "node:crypto";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -90,7 +90,9 @@ const sampleMax = 20;
 const examplesMax = 5;
 const kindsShownMax = 20;
 
-/** `newest` are the first of `total` failed jobs. Those that were then cancelled are only counted. */
+/**
+ * `newest` are the first of `total` failed jobs. Jobs that were cancelled after they failed are counted, but not grouped.
+ */
 export function jobErrorsOf(
   newest: readonly FailedJob[],
   total: number,

@@ -63,7 +63,7 @@ export function ownOfStored(json: string): string {
   return JSON.stringify({ childOf, unique, tenant, scheduled, retryOf: retryOf ?? undefined });
 }
 
-/** The job that this one retries. It is indexed for deletions, and is no field of users' filters. */
+/** The job that this one retries. It is indexed for deletions, and users cannot filter on it. */
 export function retryOfIn(own: string): string | undefined {
   if (!own.includes('"retryOf":"')) return undefined;
   // `JobFacts.own` and a job's whole JSON both have this field.

@@ -1,5 +1,5 @@
-// Keeps a job superseded when the later job with its unique name is deleted (I14). Queues often keep failures longer
-// than successes, and a bulk retry would then take an old failure for the latest job of its name.
+// Keeps a job marked as superseded when the later job with its unique name is deleted (I14). Queues often keep failures
+// longer than successes, so a bulk retry would otherwise mistake an old failure for the latest job with that name.
 //
 // Only the nearest earlier job is marked. Its own row supersedes those before it, and passes the mark on in turn.
 

@@ -1,5 +1,6 @@
-// Decides which ended jobs must stay because the retry of a parent may need them (Q14). The `invoked` records say
-// so, and a retry has copies of them. So a child stays as long as its parent or a retry of that does.
+// Decides which ended jobs must be retained because the retry of a parent may need them (Q14). A parent's `invoked`
+// records name its children, and a retry has copies of those records. A child is therefore retained as long as its parent
+// or a retry of its parent is.
 
 import type { JobRow } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";

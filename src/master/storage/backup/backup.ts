@@ -4,7 +4,7 @@
 // Files are fetched in that order, so the archive is never behind the snapshot, and the history is never
 // behind the archive.
 //
-// A backup that lacks needed payloads is written all the same, because the rest of it may be the only rescue.
+// A backup that lacks needed payloads is still written, because the rest of it may be the only way to recover.
 
 import { existsSync } from "node:fs";
 import { mkdir, rename, rm, stat } from "node:fs/promises";
@@ -146,7 +146,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     ...(archiveGaps.length > 0 && { archiveGaps }),
   };
   const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
-  // The file that is there may have the last copy of what this backup lacks.
+  // The existing file may hold the last copy of what this backup lacks, so it is not overwritten.
   const file = options.file + (gaps.length > 0 && existsSync(options.file) ? ".incomplete" : "");
   return { file, ...end, bytes: await pack(file, files, end), ...(gaps.length > 0 && { gaps }) };
 }

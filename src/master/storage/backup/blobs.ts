@@ -20,7 +20,7 @@ interface Need {
 /** Something that a restored cluster needs, and of which a backup lacks this many payloads. */
 export type Gap = Omit<Need, "hashes"> & { readonly payloads: number };
 
-/** What lives shortest comes first. A save that was replaced is freed within minutes, and a backup may take hours. */
+/** The shortest-lived payloads come first. A save that was replaced is freed within minutes, and a backup may take hours. */
 function* needsOf(state: State): Generator<Need> {
   const readers = readersOfResults(state);
   const services = new Map<number, string>();

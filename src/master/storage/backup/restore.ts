@@ -61,9 +61,9 @@ export interface Restored {
   readonly droppedTokens?: number;
   /** What the cluster needs and the backup lacks. Absent if the backup is complete. */
   readonly gaps?: readonly Gap[];
-  /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
+  /** The owners of unfinished jobs, schedules or services who have no token. Absent if there are none. */
   readonly owners?: readonly string[];
-  /** The batch of the loss that must be acknowledged. */
+  /** The batch index of the lost commits that must be acknowledged. */
   readonly loss: number;
 }
 
@@ -198,8 +198,8 @@ function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
 }
 
 /**
- * Copies the state under a new journal id, with no leader and no masters. It drops all tokens, or those that
- * ended after the backup would work again. The key is not in a backup, and the new journal is in SQLite.
+ * Copies the state under a new journal id, with no leader and no masters. It drops all tokens, because tokens that were
+ * revoked after the backup would otherwise work again. The key is not in a backup, and the new journal is in SQLite.
  */
 function renamed(state: State, journalId: string, dir: string): State {
   forgetStore(state);

@@ -1,5 +1,5 @@
-// Decides when the leader makes a cluster checkpoint (O10), and trims the journal behind the older one (O12). All
-// that it goes by is in the database, so a new leader continues where the last one stopped.
+// Decides when the leader creates a cluster checkpoint (O10), and trims the journal behind the older checkpoint (O12).
+// All inputs to these decisions are in the database, so a new leader continues where the last one stopped.
 
 import { join } from "node:path";
 import { storeLocations } from "../../../core/store/list.ts";
@@ -181,7 +181,10 @@ export class Checkpoints {
     }
   }
 
-  /** Any master's files may become the next checkpoint, so all go by the sizes that one was given last (O13). */
+  /**
+   * Any master's files may become the next checkpoint, so all masters use the sizes that were configured most recently
+   * (O13).
+   */
   async #shareMemos({ loop, resizeArchive, onMemos }: Leader): Promise<void> {
     const { database, retain, retentionClock } = this.#options;
     const isElected = loop.leads && loop.peek(({ term }) => term !== this.#term);
@@ -272,7 +275,10 @@ export class Checkpoints {
     }
   }
 
-  /** Reads the rows, discards the objects that they do not name, and trims. Only they tell the fate of an insert. */
+  /**
+   * Reads the rows, discards the objects that they do not name, and trims. Only the rows show whether an insert
+   * succeeded.
+   */
   async #settle({ loop, store }: Leader, uploaded: readonly Pick<StoredFile, "place" | "key">[]) {
     const { signal } = this.#ending;
     const term = loop.peek((state) => state.term);
@@ -287,7 +293,7 @@ export class Checkpoints {
       while (keys.length > 0)
         await unlessAborted(store.discard(place, keys.splice(0, 1_000)), signal);
     }
-    // The trash's grace would fill the database of a busy cluster, and no master needs a replaced checkpoint.
+    // The trash's grace period would fill the database of a busy cluster, and no master needs a replaced checkpoint.
     const replaced = before.filter(({ place, key }) => place === "database" && !named.has(key));
     for (const { key } of replaced)
       await unlessAborted(deleteReplaced(this.#options.database, key), signal);

@@ -41,7 +41,7 @@ export interface DownloadOptions {
 }
 
 const againMs = 1_000;
-/** The log repeats why this master waits after this many tries. */
+/** The reason why this master is waiting is logged again after this many tries. */
 const sayTries = 30;
 /** These buffers let the store, the decompression and the disk work at the same time. */
 const bufferBytes = 4 * 1024 * 1024;
@@ -61,7 +61,7 @@ export class Downloads implements AsyncDisposable {
     this.#incoming = join(options.dir, "incoming");
   }
 
-  /** Gets a snapshot that the journal continues, and an archive that reaches it. Waits until there are such. */
+  /** Downloads a snapshot that the journal continues, and an archive that reaches that snapshot. Waits until both exist. */
   restore(): Promise<void> {
     return this.#withRetries("a cluster checkpoint", () => this.#takeAny(true));
   }

@@ -1,6 +1,7 @@
-// The history that a cluster checkpoint names (O14): that of the checkpoint before it, with the batches since then,
-// and pruned by the rules of every history. The new batches get segments of their own, because each master cuts its
-// segments elsewhere. So every batch is stored once, whoever leads, and whatever its own history has received.
+// Builds the history that a cluster checkpoint names (O14): the previous checkpoint's history plus the batches since
+// then, pruned by the usual retention rules. The new batches get separate segments, because each master's own segments
+// have different boundaries. Every batch is therefore stored once, whichever master leads and whatever its local history
+// contains.
 
 import { join } from "node:path";
 import type { Journal } from "../../../journal/journal.ts";
@@ -67,7 +68,7 @@ async function* inSegments(all: AsyncIterable<HistoryRecord>): AsyncIterable<His
   yield records;
 }
 
-/** The journal stands in for what this master's history lacks. Only after a move can both lack a batch. */
+/** Batches that this master's history lacks are read from the journal. Only after a move can both lack a batch. */
 async function* batches(
   { history, journal, log }: HistorySources,
   from: number,

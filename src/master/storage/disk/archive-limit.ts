@@ -66,8 +66,8 @@ function spaceOnDisk(disk: Disk, { fileBytes }: ArchiveExtent, stateBytes: numbe
 }
 
 /**
- * Converts the size of a file into the size that its jobs count for. The overhead of a small file is mostly fixed,
- * and that of a large file mostly proportional, so the estimate that removes fewer jobs wins.
+ * Converts a file size into the accounted size of the jobs that fit in it. The overhead of a small file is mostly fixed,
+ * and that of a large file mostly proportional, so this uses the estimate that removes fewer jobs.
  */
 function jobBytesIn(fileBytes: number, { bytes, usedBytes }: ArchiveExtent): number {
   const ratio = Math.max(1 / 4, Math.min(1, bytes / Math.max(1, usedBytes)));

@@ -36,7 +36,7 @@ export interface GivenSecrets {
   readonly key?: string | undefined;
   /** Tokens that this master registers when it leads. */
   readonly sharedTokens?: readonly SharedToken[] | undefined;
-  /** Replaces the cluster's key and its own token, and ends all other tokens. */
+  /** Replaces the cluster's key and its own token, and revokes all other tokens. */
   readonly newKey?: boolean | undefined;
 }
 
@@ -133,7 +133,7 @@ async function installFrom(database: Database, url: string, options: Options): P
   });
 }
 
-/** A directory that was moved, restored or has joined lacks the file `journal-id`. Its token tells its cluster. */
+/** A directory that was moved, restored or has joined lacks the file `journal-id`. Its token identifies its cluster. */
 function checkFolder(
   root: string,
   { address, schemaName }: Database,

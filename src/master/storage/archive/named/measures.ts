@@ -82,7 +82,7 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
   } else if (effect.kind === "attempt") {
     const version = versionOn(state, job, effect.worker);
     const isSuspended = effect.reason === endReasons.suspended.code;
-    // The job is still retrying, so this must not take back its failure.
+    // The job is still retrying, so this suspension must not clear its failure.
     if (isSuspended && stepBackoffsOf(job, effect.task).length > 0) return;
     // A lost worker, a drain or a request to retry later is not the task's fault, and is not charged.
     if (isSuspended || effect.charged)

@@ -1,9 +1,9 @@
-// Decides whether a named task is failing, from the latest attempt of each of its recent jobs. Counting jobs instead
-// of attempts keeps one bad input with many retries from condemning a task, and a successful retry takes its job's
-// failure back. A job that waits for its next attempt counts as failed.
+// Decides whether a named task is failing, from the latest attempt of each of its recent jobs. Counting jobs instead of
+// attempts keeps one bad input with many retries from marking the task as failing, and a successful retry clears its
+// job's failure. A job that waits for its next attempt counts as failed.
 //
-// A suspended job counts as sound if it has got further than the failed ones. Otherwise it does not count at all,
-// because the suspensions of new jobs would hide a workflow whose last step always fails.
+// A suspended job counts as healthy if it has progressed further than the failed jobs. Otherwise it is ignored, because
+// the suspensions of new jobs would hide a workflow whose last step always fails.
 
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import type { Measure } from "./measures.ts";
@@ -25,7 +25,7 @@ interface RecentJob {
   readonly job: number;
   readonly wall: number;
   readonly state: "succeeded" | "suspended" | "retrying" | "failed";
-  /** Absent for a sound job. */
+  /** Absent for a healthy job. */
   readonly id?: string;
   /** As in a `Measure`. Absent for a job that has succeeded, and in rows from before 0.9.0. */
   readonly position?: number;
@@ -43,7 +43,10 @@ export interface FailingTask extends Pick<RecentJobs, "deploy" | "hasWorked"> {
   readonly retrying: number;
 }
 
-/** So many sound jobs in a row clear all earlier failures. As many count as recent at any age, for a task that is rare. */
+/**
+ * This many healthy jobs in a row clear all earlier failures. For tasks that rarely run, the latest this many jobs count
+ * as recent at any age.
+ */
 const fewJobs = 5;
 const recentMs = 3_600_000;
 const freshMs = 600_000;
@@ -78,7 +81,7 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
   return true;
 }
 
-/** Another sound job of a busy task without failures changes no verdict. Skipping it spares the archive a write. */
+/** Another healthy job cannot change the verdict on a busy task without failures. Skipping it saves the archive a write. */
 function isNoNews(recent: RecentJobs, { kind, version, position }: Measure, wall: number): boolean {
   const { jobs } = recent;
   const isSound = kind === "attemptSucceeded" || kind === "attemptSuspended";
@@ -91,8 +94,9 @@ function isNoNews(recent: RecentJobs, { kind, version, position }: Measure, wall
 }
 
 /**
- * Leaves out the suspended jobs that have not passed the failures. A job with more items or retries has more records,
- * so the furthest failure decides only until there are enough for a verdict. Then that many must agree.
+ * Omits the suspended jobs that have not progressed beyond the failures. A job with more items or retries has more
+ * records, so the furthest failure is the threshold only until there are enough failures for a verdict. From then on,
+ * that many failures must agree.
  */
 function countedAmong(jobs: readonly RecentJob[]): readonly RecentJob[] {
   const positions = jobs.filter(isBad).map(({ position = 0 }) => position);
@@ -105,7 +109,7 @@ function isSuspendedBefore({ state, position = 0 }: RecentJob, later: number): b
   return state === "suspended" && position < later;
 }
 
-/** The jobs of the old version say nothing about the new one. But a failing task stays so until it has worked. */
+/** The jobs of the old version say nothing about the new one. But a failing task stays failing until it has worked again. */
 function noteVersion(recent: RecentJobs, version: string): void {
   if (!recent.began && recent.version !== "") {
     recent.deploy = recent.hasWorked ? version : null;
@@ -114,7 +118,7 @@ function noteVersion(recent: RecentJobs, version: string): void {
   recent.version = version;
 }
 
-/** The jobs that do not count have a window of their own, so that they push no failure out. */
+/** Ignored jobs have a separate window, so that they do not evict failures. */
 function withoutOld(jobs: readonly RecentJob[], wall: number): RecentJob[] {
   const counted = countedAmong(jobs);
   if (counted.length === jobs.length) return windowOf(jobs, wall);
@@ -147,7 +151,7 @@ function isBad({ state }: RecentJob): boolean {
   return state === "retrying" || state === "failed";
 }
 
-/** The tasks that are failing. The one that began last comes first, because it is the news. */
+/** The tasks that are failing. The task that began to fail most recently comes first. */
 export function failingAmong(tasks: Iterable<readonly [string, RecentJobs]>): FailingTask[] {
   const failing: FailingTask[] = [];
   for (const [task, { jobs, began, deploy, hasWorked }] of tasks) {

@@ -45,7 +45,7 @@ const commitMs = 100;
 /** A commit rewrites most pages of the newest hashes however few jobs it has, so under load it must be rare. */
 const commitGapMs = 1_000;
 const commitBytes = 4 * 1024 * 1024;
-/** The gap while few batches are uncommitted. The journal has them, and a restart replays them in no time. */
+/** The commit interval while few batches are uncommitted. The journal has them, and a restart replays them quickly. */
 const quietCommitGapMs = 5_000;
 /** This is far below the lag at which an archive is reported as behind. */
 const quietBatchesMax = pastLimits.archiveBehindBatches / 5;
@@ -404,7 +404,7 @@ function withJobsWritten(): Database {
   return requireDatabase();
 }
 
-/** Lists and pruning need a narrow row for every job, so they first help to make those of old jobs. */
+/** Lists and pruning need a narrow row for every job, so they first finish creating the narrow rows of old jobs. */
 async function withAllJobs(): Promise<Database> {
   const { jobs } = readable().store;
   if (jobs.lacksOld) await inSlices(() => jobs.indexOld(sliceRows));
@@ -511,7 +511,7 @@ async function erase(store: ArchiveStore): Promise<void> {
     eraser.beginSweep();
     let slices = 0;
     for (let more = true; more; slices++) {
-      // A slice needs a commit, so it keeps to their pace.
+      // Each slice needs a commit, so slices run no more often than commits do.
       do await sleep(commitGapMs);
       while (eraser.isHeld);
       readable();

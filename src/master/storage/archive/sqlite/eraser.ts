@@ -1,9 +1,9 @@
-// Makes sure that the archive's file and WAL keep nothing of deleted jobs (A9). An archive in which nothing is
-// deleted pays nothing for this.
+// Ensures that no data of deleted jobs remains in the archive's file or WAL (A9). This has no cost for an archive in
+// which nothing is deleted.
 //
-// Rows are overwritten as they are deleted. A sweep then empties the WAL and clears the unused bytes of the whole
-// file, in slices. It goes from the end to the start, because shrinking the file moves pages toward the start.
-// The wish for a sweep is committed with the deletion, so a restart begins it again.
+// Rows are overwritten as they are deleted. A sweep then empties the WAL and clears the unused bytes of the entire file,
+// in slices. It goes from the end to the start, because shrinking the file moves pages toward the start. The request for
+// a sweep is committed with the deletion, so a restart begins the sweep again.
 
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { clearPages } from "./unused-bytes.ts";
@@ -17,7 +17,7 @@ export class Eraser {
   #next = 0;
   #hasDeletedSince = false;
   isWanted = false;
-  /** Set while the file must stand still for a copy. No slice may be swept then. */
+  /** Set while the file is being copied and must not change. No slice may be swept then. */
   isHeld = false;
 
   constructor(connection: ArchiveConnection) {
@@ -38,7 +38,7 @@ export class Eraser {
     this.isWanted = this.#hasDeletedSince = true;
   }
 
-  /** Overwrites what `remove` deletes, if a sweep is wanted. That doubles the writes, so pruning does without. */
+  /** Overwrites what `remove` deletes, if a sweep is requested. That doubles the writes, so ordinary pruning skips it. */
   overwriting<T>(remove: () => T): T {
     if (!this.isWanted) return remove();
     const { db } = this.#connection;

@@ -47,7 +47,7 @@ export class InternedTexts<Value> {
     return this.#cache(id, text, counts);
   }
 
-  /** Adds or removes one job. Returns true if it is the text's only one, or was. */
+  /** Adds or removes one job. Returns true if it is the first job to use the text, or was the last. */
   count(entry: InternedText<Value>, state: number, change: 1 | -1): boolean {
     entry.counts[state] = (entry.counts[state] ?? 0) + change;
     this.#changed.add(entry);

@@ -46,7 +46,7 @@ export class JobFilter {
     this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${rest}`;
   }
 
-  /** The fewest rows of a span among which all matches are. */
+  /** Selects the smallest set of a span's rows that contains all matches. */
   #candidates(terms: readonly Term[], ofGroups: string): string {
     const wanted = terms.filter((term): term is IsTerm => term.kind === "is" && !term.not);
     const hashed = wanted.find(

@@ -55,8 +55,8 @@ export class JobLists {
   }
 
   /**
-   * `read` gets jobs as soon as they are found. After a pause they may be pruned, and callers take a page that is
-   * not full for the last one.
+   * `read` receives jobs as soon as they are found. After a pause they might have been pruned, and callers treat a short
+   * page as the last page.
    */
   async page<Item>(query: JobsQuery, read: Read<Item>): Promise<Page<Item>> {
     const { limit, order, terms } = query;
@@ -76,7 +76,7 @@ export class JobLists {
     return { items, total };
   }
 
-  /** Like `page`, without the total. A change of many jobs would invalidate the remembered counts with each part. */
+  /** Like `page`, without the total. Each part of a bulk operation would invalidate the cached counts. */
   async items<Item>(query: JobsQuery, read: Read<Item>): Promise<readonly Item[]> {
     const { limit, order, terms, beyond } = query;
     const { filter, totalOf, select, isPassed } = this.#search(query);
@@ -233,14 +233,17 @@ function excludes(term: Term, span: Span): boolean {
   return term.kind === "after" ? last <= term.at : first >= term.at;
 }
 
-/** All times before a span's jobs give the same counts, and so do all after them. `created>2h` moves with each request. */
+/**
+ * Clamps a time term to the span, because all times before its jobs give the same counts, as do all times after them.
+ * This keeps the counts cacheable for a term such as `created>2h`, whose time changes with each request.
+ */
 function within(span: Span, term: Term): Term {
   if (term.kind === "is") return term;
   const [first, last] = boundsOf(span, term);
   return { ...term, at: Math.min(Math.max(term.at, first - 1), last + 1) };
 }
 
-/** The map's order is that of the last use. */
+/** The map is ordered from least to most recently used. */
 function remember({ counts: remembered }: Span, key: string, counts: Counts): void {
   remembered.delete(key);
   remembered.set(key, counts);

@@ -3,8 +3,8 @@
 // Changes are buffered until `flush`, which runs before a commit or a search. A job that is created and ends
 // between two flushes is therefore written only once.
 //
-// A group is the jobs with the same queue, task, submitter and app. Either all or none are children, and all or none
-// have been retried. Its counts give the totals of the usual lists at once, however many kinds there are.
+// A group is the jobs with the same queue, task, submitter and app. Either all or none are children, and all or none have
+// been retried. The groups' counts give the totals of the usual lists without a scan, however many kinds there are.
 
 import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { AgreedJob } from "../agreed.ts";
@@ -462,7 +462,7 @@ export class JobTable implements JobsKnown {
       .slice(0, most);
   }
 
-  /** Sees only flushed rows. A miss must be cheap, so only the newest spans are asked. */
+  /** Sees only flushed rows. A miss must be cheap, so only the newest spans are searched. */
   endedBy(worker: string, ids: readonly string[]): string[] {
     const since = { $worker: worker, $span: Math.floor(this.#highest / spanJobs) - 2 };
     return ids.filter((id) => {

@@ -151,7 +151,7 @@ export const narrowAgain = `
   UPDATE meta SET value = (SELECT value FROM meta WHERE key = 'watermark') WHERE key = 'narrow_at';
 `;
 
-/** This is in no numbered layout. `batch` is for a take-back. */
+/** This table is not part of a numbered layout. `batch` is needed to rewind the archive (take-back.ts). */
 export const stepRecords = `
   CREATE TABLE IF NOT EXISTS step_records (
     seq INTEGER PRIMARY KEY, job INTEGER NOT NULL, task INTEGER NOT NULL, n INTEGER NOT NULL,
@@ -162,7 +162,7 @@ export const stepRecords = `
   CREATE INDEX IF NOT EXISTS step_records_invoked ON step_records (value) WHERE type = 'invoked';
 `;
 
-/** The same holds for the facts about attempts. */
+/** Like `stepRecords`, the tables of facts about attempts are not part of a numbered layout. */
 export const factTables = `
   CREATE TABLE IF NOT EXISTS attempt_facts (
     job INTEGER NOT NULL, task INTEGER NOT NULL, attempt INTEGER NOT NULL, batch INTEGER NOT NULL,

@@ -56,8 +56,8 @@ export class QueueActivityTable {
   }
 
   /**
-   * Forgets what was counted after a time. The bucket that contains it is counted again from the rows of jobs, which must
-   * have been taken back. That misses the jobs that have been pruned or deleted.
+   * Discards what was counted after a time. The bucket that contains that time is recounted from the job rows, which must
+   * already have been rewound. The recount misses jobs that have been pruned or deleted.
    */
   takeBack(wall: number): void {
     const { removeAfter, removePeaksAfter, recount } = this.#statements;

@@ -1,6 +1,6 @@
-// Copies the archive's file while the archive continues (O11). Peers, backups and cluster checkpoints all get such a
-// copy. The WAL is emptied into the file, and then takes all writes until the copy is done. `VACUUM INTO` would
-// block the archive for as long.
+// Copies the archive's file while the archive stays in use (O11). Peers, backups and cluster checkpoints all get such a
+// copy. The WAL is checkpointed into the file, and then receives all writes until the copy is done. `VACUUM INTO` would
+// block the archive for the duration of the copy.
 
 import { fstatSync, read } from "node:fs";
 import { open, rm } from "node:fs/promises";

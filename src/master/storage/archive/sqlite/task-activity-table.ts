@@ -70,7 +70,7 @@ export class TaskActivityTable {
     this.hasNews = false;
   }
 
-  /** Returns to what the tables have. */
+  /** Discards the changes in memory, and reloads the committed state. */
   drop(): void {
     const rows = this.#statements.recent.all() as { task: string; json: string }[];
     this.#recent = new Map(rows.map(({ task, json }) => [task, JSON.parse(json) as RecentJobs]));
@@ -129,7 +129,7 @@ export class TaskActivityTable {
     return recent;
   }
 
-  /** Forgets the idlest task that is not failing, or else the idlest. */
+  /** Evicts the least recently run task that is not failing. If all are failing, it evicts the least recently run task. */
   #forgetOne(): void {
     let idlest: string | undefined;
     for (const [task, { began }] of this.#recent) {

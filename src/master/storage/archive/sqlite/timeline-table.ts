@@ -23,7 +23,7 @@ type StoredRow = Omit<TimelineRow, "index" | "by" | "trouble" | "facts"> & {
 export class TimelineTable {
   readonly #connection: ArchiveConnection;
   readonly #statements: ReturnType<typeof prepareAll>;
-  /** The TimelineMaker's state as of the last commit. */
+  /** The timeline builder's state as of the last commit. */
   memory = "[]";
   #floor: Position = { index: 0, n: 0 };
   #floorMoved = false;
@@ -61,7 +61,7 @@ export class TimelineTable {
     );
   }
 
-  /** The rows of the audit stay. They name the job and its task, but have none of its data. */
+  /** Audit rows are kept. They name the job and its task, but contain none of its data. */
   removeJob(id: string): void {
     this.#statements.removeJob.run(id);
   }
@@ -71,7 +71,7 @@ export class TimelineTable {
     this.#floorMoved = true;
   }
 
-  /** Stores the maker's state and the floor in the transaction that is about to commit. */
+  /** Stores the timeline builder's state and the floor in the transaction that is about to commit. */
   commit(memory: string): void {
     const { setMeta } = this.#statements;
     if (memory !== this.memory) setMeta.run(memory, "timeline_memory");

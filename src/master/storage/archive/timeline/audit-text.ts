@@ -91,7 +91,7 @@ export function tokenEndedText(token: Token, by: string) {
   return { text: `${did} ${what}`, by, ...machineOf(token) };
 }
 
-/** The machine that joins names its location, so the text must not reach a terminal as it is. */
+/** The joining machine supplies its own location, so the text must be sanitized before it reaches a terminal. */
 function locationOf({ on }: Token): string {
   return on === "" ? "" : ` on ${on.replaceAll(/\p{Cc}/gu, "?")}`;
 }

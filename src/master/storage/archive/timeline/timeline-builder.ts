@@ -31,7 +31,10 @@ export interface JobsKnown {
   failedBefore(number: number): number;
 }
 
-/** Each name has its own windows, so that one user's flood of jobs does not hide another's from the audit. */
+/**
+ * Each submitter has separate rate-limit windows, so that one user's flood of jobs does not hide another's from the
+ * audit.
+ */
 interface Window {
   readonly kind: EventKind;
   readonly by: string;
@@ -63,7 +66,7 @@ export class TimelineBuilder {
   begin({ index, wall }: Pick<AddedBatch, "index" | "wall">): void {
     this.#rows = [];
     this.#at = { index, wall };
-    // Only windows of names make the map larger than the list of kinds.
+    // Only per-submitter windows can make the map larger than the list of kinds.
     if (this.#full > 0 || this.#windows.size > eventKinds.length) this.#closeWindows();
   }
 
