@@ -1,7 +1,8 @@
 // Decides which command serves a pool. The lease is not journaled: it lives in the leader's memory.
 //
-// The leader counts it from the arrival of a heartbeat, and the command from its sending, so the command's ends first.
-// A new leader believes a command that says that it serves. All others wait until an old lease must have ended.
+// The leader measures the lease from when a heartbeat arrives, and the command from when it sent that heartbeat, so the
+// lease expires first on the command's side. A new leader trusts a command that claims to hold the lease. All other
+// commands wait until any lease from an earlier leader must have expired.
 
 import type { PoolHeartbeat } from "../protocol/services/pool-routes.ts";
 

@@ -46,7 +46,7 @@ export class MachineReconciler {
   readonly #names = new Map<number, Name>();
   /** When each name last failed. Such a name is tried last, in case the cloud refuses only this one. */
   readonly #failedAt = new Map<number, number>();
-  /** The machines in a row that did not come. */
+  /** The number of consecutive machines that failed to start or to join. */
   #failures = 0;
   #addAt = -Infinity;
   #trouble: PoolHeartbeat["trouble"] = null;
@@ -59,7 +59,7 @@ export class MachineReconciler {
       this.#names.set(machine, unwanted("check", true));
   }
 
-  /** What the next heartbeat says. */
+  /** Returns the fields for the next heartbeat. */
   report(): Pick<PoolHeartbeat, "adding" | "asked" | "removed" | "trouble"> {
     const removed = [...this.#listed.values()].filter((one) => this.#isRemoved(one));
     const [stuck] =
@@ -136,7 +136,7 @@ export class MachineReconciler {
     const free = this.#all("free").filter((machine) => !this.#listed.has(machine));
     // Names above the maximum are left from a command with a larger one, and their machines count too.
     const room = this.#max - (this.#names.size - free.length);
-    // After a failure one machine goes first, so that a broken image is not paid for twenty times.
+    // After a failure, only one machine is added at a time, so that a broken image is not paid for twenty times.
     const most = this.#failures === 0 ? room : Math.min(room, 1 - coming.length);
     if (now < this.#addAt) return [];
     const hasFailed = (machine: number) =>
@@ -148,7 +148,7 @@ export class MachineReconciler {
       .map((machine) => ({ kind: "add", machine, why: "wanted" }));
   }
 
-  /** Machines that cost money go before names that are only checked. */
+  /** Machines that cost money are removed before names that probably have no machine. */
   #removals(now: number): Script[] {
     return [...this.#names]
       .flatMap(([machine, name]): Script[] =>

@@ -1,8 +1,9 @@
-// Decides how many machines a pool should have, and which one leaves. It has no clock and does no I/O. The leader
-// shows it the pool with each heartbeat of `skein autoscale`, and machine-reconciler.ts turns the answer into scripts to run.
+// Decides how many machines a pool should have, and which one to drain. It has no clock and does no I/O. The leader
+// passes it the pool's state on each heartbeat of `skein autoscale`, and machine-reconciler.ts turns the decision into
+// scripts to run.
 //
-// The policy never asks for fewer machines than there are. A machine leaves only by a drain, which the journal
-// records. So a new leader, whose policy knows no past, cannot cause the removal of a busy machine.
+// The policy never asks for fewer machines than there are. A machine leaves only by a drain, which the journal records.
+// So a new leader, whose policy has no history, cannot cause the removal of a busy machine.
 
 import type { MemberState } from "../protocol/services/pool-routes.ts";
 import { Peaks } from "./peaks.ts";
@@ -13,15 +14,15 @@ export interface Member {
   readonly state: MemberState;
   /** The share of the machine that is in use, from 0 to 1. */
   readonly load: number;
-  /** The policy has drained it, and so may take that back. */
+  /** The policy started its drain, and so may cancel that drain. */
   readonly isLeaving: boolean;
-  /** It is not the pool's to drain. */
+  /** The pool does not manage this machine, and must not drain it. */
   readonly isForeign: boolean;
 }
 
 /** Work in machines: a task that needs a quarter of a machine for half of the horizon counts as 1/8. */
 export interface Demand {
-  /** What runs in the pool, and what waits and would fit. */
+  /** The work that runs in the pool, plus the waiting work that would fit on its machines. */
   readonly work: number;
   /** The part of the waiting work for which no worker is going to have room. */
   readonly blocked: number;
@@ -51,7 +52,7 @@ export interface PoolDecision {
 export class MachinePolicy {
   readonly #times: ScalingTimes;
   readonly #peaks: Peaks;
-  /** The needs with their signs reversed, so that the peak is the lowest. */
+  /** The negated needs, so that `Peaks` yields the minimum. */
   readonly #lows: Peaks;
   readonly #since: number;
   #wanted = 0;
@@ -77,7 +78,7 @@ export class MachinePolicy {
     const have = Math.min(up.length + coming, max);
     const leaving = members.find(({ isLeaving }) => isLeaving);
     if (leaving && lasting > have) return { wanted: have, undrain: leaving.machine };
-    // A machine that has not been asked for yet is given up as soon as the need passes.
+    // A machine that has not been requested yet is dropped from the target as soon as it is no longer needed.
     this.#wanted = Math.max(Math.min(this.#wanted, need), have, min);
     if (lasting > this.#wanted && now - this.#grewAt >= poolGrowMs) {
       this.#wanted = Math.min(lasting, Math.max(2 * this.#wanted, 1));
@@ -115,7 +116,7 @@ export function needOf(
   return Math.max(whole(work), whole(inUse), forBlocked, isUsed ? 1 : 0);
 }
 
-/** Rounds up, but six sixths are one machine. */
+/** Rounds up, but ignores floating-point error, so that six sixths count as one machine. */
 function whole(machines: number): number {
   return machines > 0 ? Math.max(1, Math.ceil(machines - 1e-6)) : 0;
 }

@@ -1,4 +1,4 @@
-// The highest value of a recent time. It keeps only the values that no later one has reached.
+// A sliding-window maximum. It keeps only the values that are higher than all later values.
 
 export class Peaks {
   /** Oldest and highest first. */

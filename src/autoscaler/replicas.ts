@@ -1,8 +1,8 @@
-// Decides how many replicas a service should have. It has no clock and does no I/O: the leader shows it the load
-// each second, and tests show it hours of load in a millisecond.
+// Decides how many replicas a service should have. It has no clock and does no I/O: the leader passes it the load each
+// second, and tests can simulate hours of load in a millisecond.
 //
-// Too few replicas make callers wait, and too many only cost room. So a service grows at once and shrinks late.
-// A new policy knows no past, so after a change of leader nothing shrinks until a whole wait has been seen.
+// Too few replicas make callers wait, while too many only waste capacity. So a service scales up immediately, and scales
+// down after a delay. A new policy has no history, so after a failover it observes that entire delay before scaling down.
 
 import { Peaks } from "./peaks.ts";
 import type { ScalingTimes } from "./times.ts";
@@ -12,7 +12,7 @@ export interface ReplicaFacts {
   readonly max: number;
   readonly wanted: number;
   readonly ready: number;
-  /** The calls that one replica has at a time, and the cores that it may use. */
+  /** The number of concurrent calls per replica, and the cores that a replica may use. */
   readonly concurrency: number;
   readonly coresEach: number;
   /** The calls at replicas or queued, on average since the last poll. */
@@ -35,8 +35,8 @@ export interface Scaled {
 const targetShare = 0.7;
 const fullShare = 0.95;
 /**
- * Calls pile up while replicas start, and a long line says little about the need. Without this bound, a model
- * that loads for a minute would go to the end of its range with every rise.
+ * Calls pile up while replicas start, so a long queue overstates the need. Without this bound, a model that takes a
+ * minute to load would scale to its maximum on every rise in load.
  */
 const perReadyMax = 4;
 /** A service shrinks only if it has more than 1.5 times its peak need, and then to 1.1 times that need. */
@@ -96,7 +96,7 @@ export class ReplicaPolicy {
     return { wanted, why: loadText(facts) };
   }
 
-  /** Each shrink makes the next one wait longer, so a load that comes and goes soon keeps its replicas. */
+  /** Each scale-down delays the next one further, so that a fluctuating load soon stops losing replicas. */
   #shrink(now: number, facts: ReplicaFacts): Scaled | undefined {
     const { scaleDownMs, scaleDownMaxMs } = this.#times;
     if (now - this.#shrankAt > 3 * scaleDownMaxMs) this.#waitMs = scaleDownMs;
@@ -114,12 +114,12 @@ export class ReplicaPolicy {
 function needOf(facts: ReplicaFacts): number {
   const { calls, concurrency, ready } = facts;
   const busy = busyReplicas(facts);
-  // A full core cannot show how much more is asked of it. By its number alone, a service would grow too slowly.
+  // CPU usage cannot show demand beyond 100%, so a saturated service would grow too slowly on that measure alone.
   const isSaturated = busy >= fullShare * ready && calls > ready;
   return Math.max(Math.max(calls / concurrency, busy) / targetShare, isSaturated ? 2 * ready : 0);
 }
 
-/** What replicas compute without any call is not load: more of them would only compute more. */
+/** CPU that replicas use while there are no calls is not load: more replicas would only use more of it. */
 function busyReplicas({ cores, coresEach, isUsed }: ReplicaFacts): number {
   return isUsed ? cores / coresEach : 0;
 }

@@ -1,4 +1,4 @@
-// The times that the policies use. They are the limits, unless a test shortens some of them.
+// The durations that the scaling policies use. They come from `limits`, unless a test shortens some of them.
 
 import { limits } from "../protocol/limits.ts";
 

@@ -1,4 +1,4 @@
-// Words the errors of a call that has got no usable response.
+// Builds the errors for a call that received no usable response.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";

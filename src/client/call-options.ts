@@ -1,4 +1,4 @@
-// The options of the calls that have some of their own.
+// The option types of the calls that take more than the common options.
 
 import type { CallOptions } from "./calls.ts";
 

@@ -17,7 +17,7 @@ export interface CallRequest {
   readonly key?: string | undefined;
   /** Overrides the usual limit on silence, for a stream or a request that takes long. */
   readonly silenceMs?: number;
-  /** The time of a call that does its own retries. */
+  /** The overall timeout of a call that does its own retries. */
   readonly callMs?: number | undefined;
   /** Only the `text` of the response is read. */
   readonly isText?: boolean;
@@ -30,7 +30,7 @@ export interface CallRequest {
   readonly inspect?: (master: string, response: TransportResponse) => void;
 }
 
-/** A master responds within 12 s, if only to say that its journal does not. */
+/** A master responds within 12 s, if only to report that its journal is unresponsive. */
 export const silenceMsDefault = 15_000;
 /** A call without a time limit starts over after this long, and so reports the outage. */
 const endlessSilenceMs = 30_000;
@@ -68,7 +68,8 @@ export function overdueMs({ silenceMs, waitMs = 0 }: CallRequest): number {
 
 /** Whether a duplicate could take effect beside a first try that is still in progress. */
 export function mayRepeat({ path }: CallRequest): boolean {
-  // Masters keep receipts of changes (K16). But a leader's successor has none, and would step down too.
+  // Masters deduplicate changes by their receipts (K16). But a leader's successor has no receipt, and would step down
+  // too.
   return path === endpoints.stepDown.path;
 }
 

@@ -88,7 +88,7 @@ export interface CallerOptions {
   readonly transport: Transport;
   /** How long each call keeps retrying, in milliseconds. Defaults to 30,000. */
   readonly retryMs?: number | undefined;
-  /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
+  /** Until this signal is aborted, calls wait for a leader indefinitely. After that, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
   /** Extends the wait of `lifetime` to every outage, and to a lack of room. Only the slot of a task passes it. */
   readonly patience?: OutageTolerance | undefined;
@@ -364,7 +364,7 @@ export class Caller {
 
   #observe(response: TransportResponse): void {
     const index = Number(response.header("skein-index")) || 0;
-    // A master that refuses to serve has not checked the position, so that must be kept for the leader.
+    // A master that refuses to serve has not checked the position, so keep the position for the leader to check.
     if (index < this.#seen || response.status >= 500) return;
     this.#seen = index;
     this.#position = response.header(positionHeader);
@@ -399,7 +399,7 @@ export class Caller {
     let isComplete = false;
     try {
       for await (const chunk of response.body) {
-        // The time that the consumer takes is not silence.
+        // Time spent in the consumer does not count as silence of the master.
         forget?.();
         watch?.heard();
         yield chunk;

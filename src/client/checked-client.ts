@@ -1,5 +1,5 @@
-// The client that programs get, which checks the arguments of its calls. Skein's own code uses the plain one, because it
-// passes wider options on, and keeps state by a client's identity.
+// The public client, which validates the arguments of its calls. Skein's own code uses the unchecked client, because it
+// passes on objects with extra options, and keys state by the client's identity.
 
 import { checked } from "../options/checker/check-call.ts";
 import {

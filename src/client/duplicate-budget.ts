@@ -1,9 +1,9 @@
 // Decides when this process may send a duplicate to an address, so that duplicates cannot add to an overload (I15).
 //
-// Silence allows one duplicate, however many calls are waiting, and further ones back off. A response shows that the
-// master is not the cause, so the other calls may then replace their connections too.
+// A silent address gets one duplicate, however many calls are waiting, and further duplicates back off. A response shows
+// that the master is not the cause of the silence, so the other calls may then replace their connections too.
 //
-// Nothing is ever given back, because workerd drops the timers and sockets of a finished request without notice.
+// Calls never return budget, because workerd drops the timers and sockets of a finished request without notice.
 
 import { jittered } from "./retry.ts";
 

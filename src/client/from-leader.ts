@@ -1,4 +1,4 @@
-// Reads a view that has figures which only the leader knows, and only about now.
+// Reads a view with figures that only the leader knows, and that a point-in-time query does not have.
 
 import type { StepsView } from "../protocol/apps/step-views.ts";
 import type { WorkerView } from "../protocol/views.ts";

@@ -61,7 +61,7 @@ export class IdempotencyKeys {
     }
   }
 
-  /** Waking all would make each of 10,000 requests wake 10,000 others. One that finds room wakes the next. */
+  /** Wakes one waiter, which wakes the next if it finds room. Waking all would be quadratic in the number of requests. */
   #wakeNext(): void {
     const [wake] = this.#waiting;
     wake?.();

@@ -2,7 +2,7 @@
 //
 // - Configured addresses are never dropped. A learned address is dropped if it turns out not to be a master
 //   of this cluster, which can happen on the other side of a tunnel.
-// - Where masters come and go, a learned address is dropped when it is no longer listed (M6). Few clients ask
+// - If the set of masters changes, a learned address is dropped when it is no longer listed (M6). Few clients ask
 //   for that list again, so those that have failed also give way to a leader at a new address.
 // - When several calls fail on the same master, the list advances once rather than once per call.
 // - If the leader's own address fails, the list continues after the master that named it. The leader may still
@@ -60,7 +60,7 @@ export class MasterList {
     this.leave(url);
   }
 
-  /** Drops all other learned addresses, in a cluster whose masters come and go. */
+  /** Drops all other learned addresses, in a cluster whose set of masters changes. */
   keepOnly(urls: readonly string[]): void {
     this.#comeAndGo = true;
     const kept = new Set(urls.map(originOf));

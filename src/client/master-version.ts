@@ -1,8 +1,8 @@
 // Refuses a master that is older than this client supports. It could ignore a parameter, or omit a required field.
 //
-// Masters since 0.12.0 name their version in every response, so they cost nothing here. One that does not is either
-// 0.11.0 or too old, and is asked once, before its response is used. Asking before the first request would add a round
-// trip to every short program, so the first requests do reach an old master. No later one is sent to it.
+// Masters since 0.12.0 send their version in every response, so they need no extra request. Any other master is either
+// 0.11.0 or too old, and is asked for its version once, before its response is used. Asking before the first request
+// would add a round trip to every short program, so the first requests do reach an old master, but later ones do not.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { versionHeader } from "../protocol/headers/own-headers.ts";
@@ -13,7 +13,7 @@ import type { TransportResponse } from "./transport.ts";
 const versionMin = "0.11.0";
 const versionPath = producerPaths.version;
 
-/** The response that waits for this question is complete, so a master that hangs must not delay it for long. */
+/** A complete response is waiting for this version check, so a hung master must not delay it for long. */
 const askMs = 2_000;
 
 type Get = (
@@ -28,7 +28,7 @@ interface Request {
 
 export class MasterVersions {
   readonly #get: Get;
-  /** The questions that are open, or have found nothing wrong. */
+  /** The version checks that are pending or have passed. */
   readonly #asked = new Map<string, Promise<void>>();
   /** The version of each master that was too old when it last responded. */
   readonly #tooOld = new Map<string, string>();
@@ -53,7 +53,8 @@ export class MasterVersions {
     if (path.startsWith(versionPath)) return;
     const asked = this.#asked.get(origin) ?? this.#ask(origin);
     this.#asked.set(origin, asked);
-    // An outage shows nothing, and must not discard a response that has arrived. The next call asks again.
+    // An outage proves nothing about the version, and must not discard a response that has arrived. The next call asks
+    // again.
     await asked.catch(() => this.#asked.delete(origin));
     const version = this.#tooOld.get(origin);
     if (version === undefined) return;

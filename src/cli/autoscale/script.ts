@@ -23,7 +23,7 @@ export interface ScriptOptions {
 
 const guarded = '(read _ <&3 || kill -KILL 0) >/dev/null 2>&1 & exec sh -c "$1" 3<&-';
 const outputCharsMax = 2_000;
-/** What a script leaves in the background may hold its output open. */
+/** A background process that the script started may keep its output pipes open. */
 const lastOutputMs = 100;
 
 export function runScript(

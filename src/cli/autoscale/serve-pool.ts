@@ -1,5 +1,6 @@
-// The loop of `skein autoscale`: it speaks to the leader each second, and runs the scripts that the keeper chooses.
-// Scripts run only under a lease (autoscaler/lease.ts). When that ends, they are killed and all is forgotten.
+// The loop of `skein autoscale`: it sends the leader a heartbeat each second, and runs the scripts that the reconciler
+// chooses. Scripts run only under a lease (autoscaler/lease.ts). When the lease ends, they are killed and the
+// reconciler's state is discarded.
 
 import { randomBytes } from "node:crypto";
 import { MachineReconciler, type Script } from "../../autoscaler/machine-reconciler.ts";
@@ -39,7 +40,7 @@ interface Tenure {
 }
 
 const goodbyeMs = 2_000;
-/** Asking again cannot overcome these. */
+/** Errors that a retry cannot fix. */
 const finalErrors = [
   "unauthorized",
   "forbidden",
@@ -54,7 +55,7 @@ export class PoolServer {
   readonly #options: PoolOptions;
   readonly #command = randomBytes(8).toString("hex");
   #tenure: Tenure | undefined;
-  /** What has been said and is still true. */
+  /** The messages that have been logged and still apply. */
   #said = new Set<string>();
 
   constructor(options: PoolOptions) {
@@ -72,7 +73,7 @@ export class PoolServer {
     } finally {
       const keeper = this.#tenure?.keeper;
       await this.#endTenure();
-      // Without a goodbye, the next command only has to wait for the lease.
+      // If the final heartbeat fails, the next command only has to wait for the lease to expire.
       if (keeper)
         await this.#heartbeat("stopping", keeper, AbortSignal.timeout(goodbyeMs)).catch(() => {});
     }
@@ -112,7 +113,7 @@ export class PoolServer {
       ...terms,
       ...keeper?.report(),
     };
-    // A heartbeat says that its command still has the lease, so it must not be repeated for long.
+    // A heartbeat asserts that this command still holds the lease, so it must not be retried for long.
     const retryMs = Math.min(times.poolLeaseMs / 4, goodbyeMs);
     return unlessAborted(client.poolBeat(pool, heartbeat, { signal, retryMs }), signal);
   }

@@ -81,7 +81,7 @@ function sayArchiveGaps(cli: Cli, { archiveGaps }: Pick<BackedUp, "archiveGaps">
   cli.say("  An older backup may contain them, so keep your older backups.");
 }
 
-/** This is said with --json too, because it is the reason in the log of a nightly job. */
+/** Prints with --json too, so that the log of a nightly backup shows why it failed. */
 function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
   const shownPath = homePath(file, cli.io.env["HOME"]);
   cli.say(
@@ -176,7 +176,7 @@ function tokenAdvice({ droppedTokens, owners = [] }: Restored, isInDatabase: boo
   return lines;
 }
 
-/** Returns the URL of PostgreSQL, if the restore is to go there. The variable may still name the old etcd. */
+/** Returns the PostgreSQL URL, if that is the target of the restore. The environment may still name the old etcd. */
 async function databaseFor(given: string | undefined, cli: Cli): Promise<string | undefined> {
   const url = given ?? secretVariable(cli.io.env, "SKEIN_JOURNAL");
   if (url === undefined || (given === undefined && /^(etcds?|sqlite):/.test(url))) return undefined;

@@ -77,7 +77,7 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   const input = exactJson(value, `The input of ${task}`);
   const client = await cli.client(flags);
   const call = { callTimeout, signal: cli.io.signal };
-  // Without a cluster, this fails with the usual advice, and nobody has to doubt whether there is a job.
+  // If no cluster is reachable, this fails with the usual advice, and the user knows that no job was created.
   await client.version({ signal: call.signal });
   const jobs = namedJobsOf(client, undefined, cli.io.env["TRACEPARENT"]);
   const job = await jobs.enqueue(task, input, { ...settings, ...call });
@@ -119,7 +119,7 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   if (reuseId && id === undefined) throw usageError("--reuse-id requires --id.", "Specify the id.");
   if (keepFirst && id === undefined)
     throw usageError("--keep-first requires --id.", "Specify the id.");
-  // "now" travels as the word, so that the leader's clock decides.
+  // "now" is sent literally, so that the leader's clock determines the time.
   const isDated = at !== undefined && at !== "now";
   return {
     ...settings,

@@ -1,4 +1,4 @@
-// skein job change|send|delete: what the jobs of an application need.
+// skein job change|send|delete: the commands for the jobs of an application.
 
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
@@ -55,14 +55,14 @@ export function defineChange(change: Command, cli: Cli): void {
   });
 }
 
-/** "now" travels as the word, so that the leader's clock decides. */
+/** "now" is sent literally, so that the leader's clock determines the time. */
 async function timeOf({ at, delay }: ChangeOptions, now: number): Promise<string | undefined> {
   if (at !== undefined && delay !== undefined) {
     throw usageError("--at cannot be combined with --delay.", "Specify only one of them.");
   }
   if (delay !== undefined) {
     const { parseDelay } = await import("../../protocol/units/duration.ts");
-    // A date cannot hold every duration, and the leader refuses far less than this.
+    // Clamp the delay so that it fits in a Date. The leader refuses much shorter delays anyway.
     const ms = Math.min(parseDelay(delay, "--delay"), 10 ** 13);
     return ms === 0 ? "now" : new Date(now + ms).toISOString();
   }
@@ -159,7 +159,7 @@ async function run(words: readonly string[], options: ClusterOptions & BulkOptio
   const { forEach, idsFrom } = await import("../invocation/bulk.ts");
   const refs = (await idsFrom(words, cli)).map(jobArgument);
   const items = await forEach(refs, cli, async (ref) => {
-    // A mistyped id must be an error, and only a whole id is safe to send twice.
+    // Resolve the id first: a mistyped id must be an error, and the request is only safe to repeat with a full id.
     const job = await client.job(ref, { signal, deletion: true });
     if (dryRun) {
       const what = `job ${shortId(job.id)} (${job.task}, ${shownState(job)})`;

@@ -106,7 +106,7 @@ async function run(
   return runRecovery(ask, plan, { timeoutMs, signal, onWait }).finally(() => cli.progress(""));
 }
 
-/** Leaving a cancelled job or a child is a failure only if the user has asked for such jobs. */
+/** Skipping a cancelled job or a child counts as a failure only if the user explicitly selected such jobs. */
 function exitCodeOf({ undos, jobs }: Recovery, { filter }: RecoverOptions): number {
   const asksForAll = filter === undefined || hasTerm(filter, namesSpared);
   if (undos.some(({ outcome }) => outcome === "unfinished")) return exitCodes.timeout;
@@ -120,7 +120,7 @@ function exitCodeOf({ undos, jobs }: Recovery, { filter }: RecoverOptions): numb
   return results.includes(true) ? exitCodes.partly : exitCodes.failed;
 }
 
-/** The preview shows what the jobs have failed with, because a filter shows at most a group's id. */
+/** Shows the jobs' errors in the preview, because the filter itself contains at most the id of an error group. */
 async function showErrors(filter: string, client: Client, cli: Cli): Promise<void> {
   const { errorTable } = await import("../text/job-table.ts");
   const view = await client.jobErrors({ filter: unreplaced(filter) }, { signal: cli.io.signal });

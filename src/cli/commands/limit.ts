@@ -50,7 +50,7 @@ function limitTable(items: readonly LimitView[], cli: Cli): string {
     const left = lasting(Math.max(0, Date.parse(pausedUntil) - cli.now()));
     return cli.out.yellow(per === "cluster" ? left : `${plural(pauses, per)}, up to ${left}`);
   };
-  // The figures beside it are sums, which would otherwise seem to exceed it.
+  // The other columns are sums over all keys, which would otherwise seem to exceed the limit.
   const allowed = (text: string | null, { per }: LimitView) =>
     text === null ? "-" : per === "cluster" ? text : `${text} each`;
   return table<LimitView>(

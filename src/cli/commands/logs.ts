@@ -72,7 +72,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
       if (options.step !== undefined)
         throw usageError("A service has no steps.", "Omit --step, or specify a job.");
       const { showServiceLines } = await import("../services/service-logs.ts");
-      // A service never ends, so only a limit that the user has typed ends following it.
+      // A service never ends, so following it stops only at a limit that the user gave explicitly.
       const isEndless = follow && !hasLimit;
       return showServiceLines(
         client,

@@ -42,7 +42,7 @@ export async function runEnsure(command: Command, cli: Cli): Promise<void> {
       if (!(thrown instanceof SkeinError)) throw thrown;
       const incomplete = await incompleteInstall(thrown);
       const error = incomplete ?? thrown;
-      // The library throws it again in the application.
+      // The library rethrows this error in the application.
       if (json) cli.jsonLine({ error: toProblem(error), isIncomplete: incomplete && true });
       throw error;
     },
@@ -77,7 +77,7 @@ async function runLookUp(app: string, cli: Cli): Promise<void> {
 
 function parseLookUp(input: string): { readonly database: string; readonly token?: string } {
   try {
-    // The library has written it.
+    // The cast is safe, because the library wrote this input.
     const parsed = JSON.parse(input) as ReturnType<typeof parseLookUp>;
     if (isPostgresUrl(parsed.database)) return parsed;
   } catch {
@@ -88,7 +88,7 @@ function parseLookUp(input: string): { readonly database: string; readonly token
   });
 }
 
-/** A master that fails to start for lack of its own files says nothing about the data. */
+/** Detects an incomplete installation, so that the failed start is not blamed on the data directory. */
 async function incompleteInstall(cause: SkeinError): Promise<SkeinError | undefined> {
   const { missingPart, ownRoot } = await import("../../master/installation.ts");
   const missing = cause.code === "data_unusable" && missingPart();
@@ -140,7 +140,7 @@ async function stopIn(dataDir: string, cli: Cli): Promise<readonly string[] | un
 export async function stopUnusedMaster(dataDir: string, cli: Cli): Promise<Disposable | undefined> {
   const { launchedId, runningLaunched } = await import("../launcher/launched.ts");
   const unlessTooOld = (error: unknown) => {
-    // A master that hangs is stopped too. One that is too old to be asked may well be in use.
+    // A hung master is stopped too. But a master that is too old to support this request may well be in use.
     if (error instanceof SkeinError && error.code === "not_yet") throw error;
     return [];
   };

@@ -135,9 +135,9 @@ function masterOptions(master: Command): void {
           usualPort,
         )
         .addOption(proxyOption())
-        // For the further masters of `skein up --listen`.
+        // For the additional masters of `skein up --listen`.
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
-        // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
+        // For `skein up --remove-data`. A signal may stop its masters before it can query them for unfinished jobs.
         .addOption(
           new Option("--tell-unfinished", "on exit, report how much work is left").hideHelp(),
         )
@@ -395,7 +395,7 @@ function haltError(
   { dataDir, journalUrl, isCache }: Omit<StartOptions, "log">,
 ): unknown {
   if (!isHalt(error)) return error;
-  // A wrong URL or password says nothing about the data on disk.
+  // A wrong URL or password does not mean that the data on disk is unusable.
   if (isOnPostgres(dataDir, journalUrl) && error.kind === "preflight") {
     const { what, why, todo } = error.reason;
     const source = isCache

@@ -115,7 +115,7 @@ async function* latestOutcomes(
   }
 }
 
-/** Rethrows an error that the other tasks would meet too. */
+/** Reports a task whose output is gone. Rethrows an error that would affect the other tasks too. */
 function sayGone(task: string, error: unknown, cli: Cli): void {
   if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
   cli.exitCode = exitCodes.failed;

@@ -61,7 +61,7 @@ async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
     const { items } = await ask("appActivity", { query }, { signal, retryMs: 0 });
     return items.flatMap(({ task, error }) => (error ? `${task}: ${error.text}` : []));
   } catch {
-    // The status matters most when the master is failing, so it never fails for this addition.
+    // The status matters most when the master is failing, so a failure of this extra read is ignored.
     return [];
   }
 }
@@ -157,7 +157,7 @@ function servicesText({ services = {} }: Status): string {
     .join(", ");
 }
 
-/** Empty for a point in time. */
+/** Empty for a point-in-time query. */
 function idsText({ ids, archive }: Status): string {
   if (!ids || !archive) return "";
   const { bytes, bytesMax, fits, cutBySize } = archive;
@@ -169,7 +169,7 @@ function idsText({ ids, archive }: Status): string {
   return `remembered for ${duration(ids.keptMs)}, ${why} (${space}${bound})${shorter}`;
 }
 
-/** Empty for a point in time, and if the master has no history. */
+/** Empty for a point-in-time query, and if the master has no history. */
 function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
   const space = `${sizeText(history.bytes)} of ${sizeText(history.bytesMax)}`;

@@ -125,7 +125,7 @@ async function scheduleInstead(
   });
 }
 
-/** Whoever has an app types a task's name or a caller's id, and may never have heard of services. */
+/** An app's developer may type a task name or a caller's id, and would be confused by an error about services. */
 async function taskInstead(
   client: Reader,
   name: string,

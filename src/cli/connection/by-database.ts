@@ -60,7 +60,7 @@ function checkAlone({ url, tokenFile, data }: OtherSources, env: Environment): v
 export class Follower {
   readonly #url: string;
   readonly #env: Environment;
-  /** The addresses that have failed. Unless they are published, their requests go to one that is. */
+  /** The addresses that have failed. Requests to one that is no longer published are redirected to a published address. */
   readonly #failed = new Set<string>();
   #access: CliAccess;
   #send: Transport;
@@ -91,7 +91,7 @@ export class Follower {
     return this.#sendOnce(request);
   };
 
-  /** Looks for masters that have moved. If that fails, the caller still has its own failure to report. */
+  /** Looks up the masters' addresses again. Errors are ignored, because the caller has its own failure to report. */
   async refresh(): Promise<void> {
     if (performance.now() - this.#polledAt >= pauseMs) await this.#lookUpOnce().catch(() => {});
   }
@@ -107,7 +107,8 @@ export class Follower {
       if (request.signal?.aborted) throw cause;
       this.#failed.add(origin);
       await this.refresh();
-      // Another program may have got a master's old address, and the caller would not retry its refusal.
+      // Another program may now listen at a master's old address. Wrap the error, because callers do not retry
+      // DialRefused.
       throw cause instanceof DialRefused ? new Error(cause.message) : cause;
     }
   }
@@ -123,7 +124,7 @@ export class Follower {
     const authorization = `Bearer ${token}`;
     const createsToken = method === "POST" && path === endpoints.makeToken.path;
     if (!createsToken || typeof body !== "string") return { authorization };
-    // This command has written the body.
+    // The cast is safe, because this command wrote the body.
     const terms = JSON.parse(body) as Record<string, unknown>;
     return { authorization, [signatureHeader]: derivation.signTerms(hashOfToken(token), terms) };
   }

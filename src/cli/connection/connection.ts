@@ -1,5 +1,5 @@
-// Finds the cluster of a command, and connects to it. To the order of sdk/locate-cluster.ts, it adds --database, the data directory
-// of the project, and the masters that run in a data directory.
+// Finds the cluster for a command, and connects to it. It extends the search order of sdk/locate-cluster.ts with
+// --database, the project's data directory, and the masters that run in a data directory.
 
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -28,7 +28,7 @@ export interface ClusterOptions {
   readonly url?: string | undefined;
   readonly tokenFile?: string | undefined;
   readonly data?: string | undefined;
-  /** A URL, or true for that in DATABASE_URL. */
+  /** A URL, or true to use DATABASE_URL. */
   readonly database?: string | true | undefined;
   readonly json?: boolean | undefined;
 }
@@ -52,7 +52,7 @@ export interface Cluster extends Located {
 const firstContactMs = 1_000;
 /** Connection failures are reported once they last this long. */
 const quietMs = 1_000;
-/** A master that is up responds within this time, if only to say that its journal does not. */
+/** A running master responds within this time, if only to report that its journal is unresponsive. */
 const frozenMs = 12_000;
 const stalledMs = 5_000;
 const retryMs = 30_000;
@@ -208,7 +208,7 @@ function addressFiles() {
 async function findMasters(dir: string, hasToken: boolean): Promise<string[]> {
   const { leftAddresses, mastersDir } = await addressFiles();
   const left = leftAddresses(dir).map(({ url }) => url);
-  // An application's master has an arbitrary port. After a reboot or a copy, its address may lead to any other.
+  // An application's master has an arbitrary port. After a reboot or a copy, its stored address may be another master's.
   const { launcherDir } = await import("./project.ts");
   if (existsSync(launcherDir(dir))) {
     const { holdersIn } = await import("./local-masters.ts");
@@ -287,7 +287,7 @@ function reportingFailures(
     } catch (cause) {
       if (request.signal?.aborted || cause instanceof DialRefused) throw cause;
       const why = (await import("./network-reason.ts")).networkReason(cause);
-      // A connection that timed out has been failing all the time.
+      // If the connection timed out, count the entire wait as time spent failing.
       const code = cause instanceof Error && "code" in cause ? cause.code : undefined;
       const isSlow = isSilence(cause);
       const timedOut = isSlow || code === "ETIMEDOUT";
@@ -322,7 +322,7 @@ export async function fromLeader<T>(
   ask: (options: CallOptions) => Promise<T>,
 ): Promise<T> {
   const { signal } = cli.io;
-  // Every master has the past, so a standby may spare the leader that work.
+  // Every master can serve a point-in-time query, so a standby may spare the leader that work.
   if (cli.past) return ask({ signal });
   try {
     return await ask({ signal, strong: true, retryMs: leaderMs });

@@ -17,7 +17,7 @@ export function givenKey(env: Environment): string | undefined {
   );
 }
 
-/** The cluster's own token has no pin, so away from a master's directory only the key tells its cluster. */
+/** The cluster's own token has no pin, so outside a master's data directory only the key can authenticate the cluster. */
 export function dialerByKey(env: Environment): Dialer | undefined {
   const key = givenKey(env);
   return key === undefined ? undefined : new Dialer({ pin: pinOf(key) });

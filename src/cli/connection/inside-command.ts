@@ -15,7 +15,7 @@ import { ownClusterFile } from "../process/own-cluster.ts";
 import { clientOf, findCluster, type Cluster, type ClusterOptions } from "./connection.ts";
 
 const submitsOrWaits = /^(?:run|map|logs|results|watch|job get|task get)\b/;
-/** A cluster that does not answer in this time is not that of the task. */
+/** A cluster that does not respond within this time is assumed not to be the task's cluster. */
 const askMs = 5_000;
 
 export interface ParentCommand {
@@ -24,7 +24,7 @@ export interface ParentCommand {
   readonly command: string;
 }
 
-/** `env` is without the task token. */
+/** `env` must not contain the task token. */
 export async function findClusterInside(
   options: ClusterOptions,
   env: Io["env"],

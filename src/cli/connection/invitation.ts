@@ -1,4 +1,4 @@
-// Makes an invitation, and the lines that a user pastes on another machine.
+// Creates an invitation, and the commands that a user pastes on another machine.
 
 import type { CallOptions, Client } from "../../client/index.ts";
 import { fixedServerName, hashOfSecret } from "../../lib/tls/certificate.ts";
@@ -43,7 +43,7 @@ export async function makeInvitation(
   };
 }
 
-/** curl checks the cluster's key, which no authority has signed. It checks that also with -k. */
+/** No authority has signed the cluster's key, so curl verifies it by its pin. That check applies even with -k. */
 function installLine(url: string, { fingerprint, package: served }: WhoamiView): string {
   const from = served.needsFixedName
     ? byFixedName(url, packagePath).join(" ")
@@ -60,12 +60,15 @@ export function byFixedName(url: string, path: string): [option: string, url: st
   ];
 }
 
-/** The lines to paste, in their order. */
+/** The commands to paste, in order. */
 export function linesOf({ install, line }: Invitation): string[] {
   return [install, line];
 }
 
-/** Returns where an invitation leads. @throws SkeinError `conflict` if no master listens for other machines */
+/**
+ * Returns the endpoint that an invitation points to.
+ * @throws SkeinError `conflict` if no master listens for other machines
+ */
 export function invitingAt(cluster: WhoamiView): { readonly url: string; readonly pin: string } {
   const [url] = listeningUrls(cluster);
   if (cluster.pin !== null && url !== undefined) return { url, pin: cluster.pin };

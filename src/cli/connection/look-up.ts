@@ -1,7 +1,7 @@
 // The look-up: from the URL of a database to the masters' addresses and a derived token (D22).
 //
 // - The cluster's own token stays in this process, on a private network too. It only signs and derives.
-// - A silent master gets the full time of a dial, unless the database names other masters meanwhile.
+// - An unresponsive master gets the full connection timeout, unless the database publishes other masters meanwhile.
 // - Nothing depends on this machine's clock.
 // - An error is `unreachable`, and so transient, if it can be fixed at the masters or their router.
 
@@ -41,7 +41,7 @@ const publicRetryMs = 10_000;
 const responseMs = 5_000;
 /** A new leader waits 15 s for a worker before it gives that worker's jobs to others, so the limit is well below that. */
 const rereadBackoff = { firstMs: 2_000, maxMs: 4_000 };
-/** The generation that is due changes with the hour, and with a revocation. */
+/** The generation to register can change during the look-up: on the hour, and after a revocation. */
 const registrationsMax = 3;
 
 export async function lookUpForApp({ url, app, token }: AppLookUp, env: Environment) {
@@ -143,7 +143,7 @@ class Visit {
       const body = await response.text();
       if (response.header(signatureHeader) !== derivation.signResponse(proof, body))
         throw new SkeinError("unauthorized", "The response was not signed by a master.");
-      // A master of this cluster has written it.
+      // The cast is safe, because a master of this cluster wrote the body.
       return JSON.parse(body) as Generations;
     };
     const signal = AbortSignal.timeout(Math.max(retryMs + responseMs, dialMs));
@@ -181,7 +181,7 @@ function explaining(published: Published): (cause: unknown) => never {
   return (cause) => {
     if (!(cause instanceof SkeinError) || cause.code === "conflict") throw cause;
     const [why, hint] = reasonAndRemedy(cause, published);
-    // What a router has said is not a sentence.
+    // A router's error text is not a complete sentence.
     const sentence = /[.?!]$/.test(why) ? why : `The request failed: ${why}.`;
     const message = `Skein cannot use the masters at ${published.masters.join(", ")}, which it found in ${published.address}. ${sentence}`;
     throw new SkeinError("unreachable", message, { hint, cause });

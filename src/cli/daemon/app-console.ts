@@ -1,5 +1,5 @@
-// Shows a person what the jobs of an app do, in the terminal of `skein up`: each line with its job, and each failed
-// attempt with its error and what follows.
+// Shows the activity of an app's jobs in the terminal of `skein up`: each output line with its job, and each failed
+// attempt with its error and what happens next.
 //
 // A busy app prints more than anyone can read. So only a fixed amount is shown per period, and a notice counts the rest.
 
@@ -33,9 +33,9 @@ const periodFailuresMax = 10;
 const lineCharsMax = 2_000;
 const errorLinesMax = 8;
 const idCharsMax = 40;
-/** A producer draws such an id if its caller gives none. */
+/** A producer generates a random id of this form if its caller gives none. */
 const randomIdPattern = /^[0-9a-f]{32}$/;
-/** The leader hears of a failure at about the same time as this process. */
+/** The leader learns of a failure at about the same time as this process, so the first query may be too early. */
 const verdictWaitsMs = [10, 40, 150, 800];
 const askMs = 1_000;
 

@@ -49,7 +49,7 @@ export function appOf(flags: AppFlags): WorkerApp | undefined {
   throw usageError(`${flag} requires an app.`, "Add --app FILE.");
 }
 
-/** Returns the same options as words for the workers of `skein up`, which watch the files. */
+/** Returns the same options as arguments for the workers of `skein up`, which watch the files. */
 export function appWords(flags: AppFlags): string[] {
   const app = appOf(flags);
   return app ? ["--app", resolve(app.file), ...companions(flags), "--watch"] : [];
@@ -71,7 +71,9 @@ function companions({
   ];
 }
 
-/** A unit, and the next `skein join`, start in another directory. These words keep the app in this one. */
+/**
+ * A systemd unit or the next `skein join` may start in another directory. These arguments pin the app to the current one.
+ */
 export function appDirWords(words: readonly string[]): string[] {
   return words.includes("--app") && !words.includes("--app-dir") ? ["--app-dir", resolve()] : [];
 }

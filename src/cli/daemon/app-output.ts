@@ -1,11 +1,11 @@
-// Writes the output of an app to that of `skein worker` or `skein up`. Only a terminal does not get it unchanged.
+// Forwards an app's output to the output of `skein worker` or `skein up`. It is unchanged, except on a terminal.
 
 import { sizeText } from "../../text/format.ts";
 import type { AppAttempt, AppFailure, OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
-/** A reader that is this far behind loses output. Waiting for it would stall jobs, and buffering has no end. */
+/** A reader that is this far behind loses output. Waiting for it would stall jobs, and buffering would be unbounded. */
 const backlogBytesMax = 16 * 1_048_576;
 
 interface OutputOptions {

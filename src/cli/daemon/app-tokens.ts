@@ -38,7 +38,7 @@ export function parseAppTokens(text: string | undefined): AppToken[] {
   });
 }
 
-/** It admits only the names of apps that a shell leaves unchanged. */
+/** Accepts only app names that need no quoting in a shell. */
 export function isValidScope({ app, queues }: AppScope): boolean {
   if (!/^[\w@./:+-]{1,214}$/.test(app) || queues.length > limits.tokenQueuesMax) return false;
   return queues.every((pattern) => queuePatternShape.test(pattern));

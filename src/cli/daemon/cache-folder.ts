@@ -19,7 +19,7 @@ export interface CacheFolder extends Disposable {
 }
 
 const prefix = "skein-master-cache-";
-/** A directory that was given has no such file, so it is never removed. */
+/** Marks a directory as temporary. A directory from --data has no such file, so it is never removed. */
 const ownerFile = (dir: string) => join(dir, "temporary");
 
 /** @throws SkeinError `data_unusable` */

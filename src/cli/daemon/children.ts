@@ -144,7 +144,9 @@ export function startChild({ name, args, env, onLine, appConsole }: DaemonChildO
   };
 }
 
-/** Every signal is a hard kill on Windows. That suits only a child that is starting, and may not read its stdin yet. */
+/**
+ * On Windows every signal is a hard kill. That is only used for a child that is starting, and may not read its stdin yet.
+ */
 function signalChild(child: ChildProcess, signal: NodeJS.Signals, isReady: boolean): void {
   if (isWindows && signal === "SIGTERM" && isReady) child.stdin?.write(ownerLines.terminate);
   else child.kill(signal);

@@ -77,7 +77,8 @@ export function listenForShutdown(
     if (count === 1) asked.resolve("signal");
     else insisted.resolve();
   };
-  // Heroku signals every process of a container, and may do so repeatedly. A platform insists with SIGKILL.
+  // Heroku signals every process of a container, and may do so repeatedly, so a second SIGTERM does not force an exit. A
+  // platform sends SIGKILL for that.
   const terminated = () => {
     if (count === 0 || !onPlatform) told();
   };

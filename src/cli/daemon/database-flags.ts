@@ -106,7 +106,7 @@ function publicPorts(flags: Flags, env: Environment) {
   return { port: ownPort(flags, proxyPort), proxyPort };
 }
 
-/** The private port gives way to the platform's, which must speak plain HTTP. 7421 is for workers. */
+/** Chooses a private port that avoids the platform's port, which must serve plain HTTP. 7421 is reserved for workers. */
 function ownPort({ port }: Flags, taken: number | undefined): number {
   return port ?? (taken === usualPort ? usualPort + 2 : usualPort);
 }

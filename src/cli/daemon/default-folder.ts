@@ -1,5 +1,5 @@
-// Keeps a production cluster from starting its journal in a default directory that ends with its container, as
-// `data: true` does for an application. A path that the user has chosen is never refused.
+// Prevents a production cluster from creating its journal in a default directory, which would be lost with its container.
+// `data: true` has the same check for an application. A path that the user has chosen is never refused.
 
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";

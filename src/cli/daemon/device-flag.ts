@@ -39,7 +39,7 @@ export function devicesOf({ device }: DeviceFlag, env: Environment = {}): Device
 const rocrName = "ROCR_VISIBLE_DEVICES";
 const gpuVariables = ["CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", rocrName];
 
-/** With a name that the worker was not given, a task would get somebody else's device, or none. */
+/** If a device was not allocated to this worker, a task would get somebody else's device, or none. */
 function checkAllocation(devices: Devices, env: Environment): void {
   for (const [kind, names] of Object.entries(devices)) {
     for (const variable of [...(kind === "gpu" ? gpuVariables : []), deviceVariable(kind)]) {
@@ -60,7 +60,7 @@ function arePositions(names: readonly string[], allocated: readonly string[] = [
   return names.every((name) => /^\d+$/.test(name) && Boolean(allocated[Number(name)]));
 }
 
-/** Checks the option, and returns it as words for the command line of `skein worker`. */
+/** Checks the option, and returns it as arguments for `skein worker`. */
 export function deviceWords(
   flags: DeviceFlag & { readonly workers: number },
   env?: Environment,

@@ -17,9 +17,12 @@ const semiSpaceMiB = 4;
 const mallocArenas = 2;
 /** Collecting a young generation of that size takes 1% of the time with lone jobs, and 7% at full load. */
 const collectingShareMax = 0.03;
-/** A start or a short burst may exceed that share by this much. */
+/** Startup or a short burst may exceed that share by this much. */
 const excessMsMax = 100;
-/** A load that fills a young generation of that size at most ten times per second is light. 100 lone jobs fill it thrice. */
+/**
+ * A load is light if it fills a young generation of that size at most ten times per second. 100 lone jobs fill it three
+ * times.
+ */
 const lightBytesPerMs = (10 * semiSpaceMiB * 2 ** 20) / 1_000;
 /** Growing again costs time, so a shorter pause between bursts leaves the generation as it is. */
 const lightMsMin = 20_000;
@@ -46,8 +49,8 @@ export function withFewArenas(env: Io["env"]): Io["env"] {
  * Keeps the young generation at `semiSpaceMiB` as long as collecting it is cheap. A fixed limit would cost a busy
  * master 5% of its throughput. V8 has read its maximum by now, but reads the growth factor whenever it would grow.
  *
- * A burst grows both halves together to 100 MiB or more, and V8 shrinks it only in an idle process, or in a
- * collection that is meant to save memory. So once the load is light again, V8 is told to save memory until it has.
+ * A burst grows both halves together to 100 MiB or more. V8 shrinks them only in an idle process, or in a memory-reducing
+ * collection. So once the load is light again, V8 is set to save memory until the generation has shrunk.
  */
 export function limitYoungGeneration(
   launch: Launch,
@@ -86,7 +89,7 @@ export function limitYoungGeneration(
   };
 }
 
-/** A leaky bucket, which each pause fills. It is bounded, so that the limit returns soon after a long load. */
+/** A leaky bucket of GC pause time. It is bounded, so that the size limit applies again soon after a long load. */
 function costCheck(clock: Pick<Clock, "now">): (pausedMs: number) => boolean {
   let excessMs = 0;
   let lastAt = clock.now();

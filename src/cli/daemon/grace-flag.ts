@@ -26,7 +26,7 @@ export function graceMsOf({ grace = "10s" }: GraceFlag, name = "--grace"): numbe
   throw usageError(`${name} cannot exceed one day.`, "For longer tasks, use `skein worker drain`.");
 }
 
-/** For whoever starts a worker with these words, and must not kill it sooner. */
+/** Finds the grace period in a worker's arguments, for a parent process that must not kill the worker sooner. */
 export function graceMsAmong(words: readonly string[] = [], env: Io["env"] = {}): number {
   const at = words.lastIndexOf("--grace");
   return graceMsOf(withGrace({ grace: at === -1 ? undefined : words[at + 1] }, env));

@@ -109,7 +109,7 @@ export class LaptopCluster {
     const { dataDir, masters, port, listening, firstId } = this.#options;
     await this.#answers();
     this.#token = readSavedText(join(dataDir, "token")).trim();
-    // Other machines and their firewalls need the same ports every day: 7422 and up. 7421 is for workers.
+    // Other machines and their firewalls need stable ports: 7422 and up. 7421 is for workers.
     const isFixed = listening.listen !== undefined && port !== 0 && port + masters <= 65_535;
     for (let n = 2; n <= masters; n++) {
       const id = firstId === "m1" ? `m${n}` : `${firstId}-${n}`;
@@ -189,7 +189,7 @@ export class LaptopCluster {
     return this.#gateway;
   }
 
-  /** Invites any number of workers, and returns the lines to paste on their machines. */
+  /** Creates an invitation for any number of workers, and returns the commands to paste on their machines. */
   async inviteWorkers(): Promise<string[]> {
     const { linesOf, makeInvitation } = await import("../connection/invitation.ts");
     // Without workers, nothing has waited for the election yet.
@@ -212,7 +212,7 @@ export class LaptopCluster {
       ]);
       const held = workers.items.reduce((sum, worker) => sum + worker.running, 0);
       const calls = services.items.reduce((sum, one) => sum + (one.calls?.running ?? 0), 0);
-      // A worker counts its replicas too, and the status does not.
+      // A worker's count includes service replicas, but the count in the status does not.
       return { tasks: Math.min(held, status.tasks.assigned), calls };
     } catch {
       // The master is gone. The next one will learn from the workers what is running.
@@ -233,7 +233,8 @@ export class LaptopCluster {
   /** Drains the workers, then stops the masters. The leader stops last, to avoid an election. */
   async end(): Promise<void> {
     await endAll(this.workers, this.graceMs + reportMs);
-    // The gateway has told the leader when the replicas had no more calls. Those that remain have no replica.
+    // The gateway has already notified the leader that the replicas have no more calls. Any remaining calls have no
+    // replica.
     await endAll(this.#gateways, notifyMs);
     // Give waiting clients time to receive the last outcomes.
     await delay(notifyMs);
@@ -251,7 +252,7 @@ export class LaptopCluster {
     await ended(this.children, masterStopMs);
   }
 
-  /** Handles the second Ctrl-C by killing the processes. The journal is safe at any moment. */
+  /** Handles the second Ctrl-C by killing the processes. The journal is crash-safe. */
   async force(): Promise<void> {
     for (const { child } of [...this.workers, ...this.#gateways]) child.kill("SIGKILL");
     for (const { child } of this.masters) child.kill("SIGTERM");

@@ -7,7 +7,10 @@ import type { Child } from "./children.ts";
 import type { Service } from "./supervisor.ts";
 
 const waitMs = 30_000;
-/** A standby does not hold the call. A replica takes about as long to start as this and a gateway's start together. */
+/**
+ * The poll interval for a standby, which does not hold a long poll. This plus a gateway's startup takes about as long as
+ * a replica's startup.
+ */
 const pollMs = 250;
 
 /** Resolves when the cluster has a service, which may be in its journal already. Rejects only on an abort. */

@@ -25,7 +25,7 @@ export function lifetimeOptions(command: Command): Command {
     );
 }
 
-/** Checks the options, and returns them as words for the command line of `skein worker`. */
+/** Checks the options, and returns them as arguments for `skein worker`. */
 export function lifetimeWords(flags: LifetimeFlags): string[] {
   lifetimeOf(flags);
   return [
@@ -40,7 +40,7 @@ export function lifetimeOf(
   env: Environment = {},
   wall = Date.now(),
 ): Lifetime {
-  // An end in the past was inherited from an allocation that this process has outlived.
+  // An end time in the past was inherited from a Slurm allocation that this process has outlived.
   const allocatedMs = Number(env["SLURM_JOB_END_TIME"]) * 1_000 - wall;
   const requestedMs = positiveMs(flags.timeLimit, "--time-limit");
   return {

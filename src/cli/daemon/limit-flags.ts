@@ -13,7 +13,7 @@ export interface LimitFlags {
   readonly slotsMax?: number | undefined;
 }
 
-/** Below this rate, peers would take a transfer for stalled. */
+/** Below this rate, peers would consider a transfer stalled. */
 const rateMin = 100_000;
 
 export function limitOptions(command: Command): Command {
@@ -27,7 +27,7 @@ export function limitOptions(command: Command): Command {
     );
 }
 
-/** Checks the options, and returns them as words for the command line of `skein worker`. */
+/** Checks the options, and returns them as arguments for `skein worker`. */
 export function limitWords(flags: LimitFlags): string[] {
   dataLimitsOf(flags);
   return [

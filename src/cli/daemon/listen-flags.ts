@@ -22,7 +22,7 @@ export function listenOptions(command: Command, how = "over TLS"): Command {
     .option("--key <file>", "the private key for --cert");
 }
 
-/** Returns the same options as words for the command line of `skein master`. */
+/** Returns the same options as arguments for `skein master`. */
 export function listenWords({ listen, advertise, cert, key }: ListenFlags): string[] {
   return Object.entries({ listen, advertise, cert, key }).flatMap(([name, value]) => {
     if (value === undefined) return [];

@@ -30,7 +30,7 @@ export function offerOptions(command: Command): Command {
     .option("--pool <name>", "name for a group of similar workers", "default");
 }
 
-/** Checks the amounts, and returns the options except --id as words for the command line of `skein worker`. */
+/** Checks the amounts, and returns the options except --id as arguments for `skein worker`. */
 export function offerWords(flags: OfferFlags): string[] {
   amountsOf(flags);
   const { cpus, memory, label = {}, amount = {}, passEnv = [], pool = "default" } = flags;

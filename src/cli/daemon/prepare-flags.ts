@@ -22,7 +22,7 @@ export function prepareOptions(command: Command): Command {
     .option("--no-prepare", "do not accept jobs that need an environment");
 }
 
-/** Checks the options, and returns them as words for the command line of `skein worker`. */
+/** Checks the options, and returns them as arguments for `skein worker`. */
 export function prepareWords(flags: PrepareFlags): string[] {
   const { prepare, prepareEnv = [] } = prepareOf(flags);
   return [
@@ -35,7 +35,7 @@ export function prepareWords(flags: PrepareFlags): string[] {
 export function prepareOf(flags: PrepareFlags): PrepareOptions {
   const { prepare, prepareEnv = [], passEnv = [], environmentsMax: size } = flags;
   for (const name of prepareEnv) {
-    // The message must not repeat the word, which may be the secret itself.
+    // The message must not quote the argument, which may be the secret itself.
     if (!/^[^=\s,]+$/.test(name)) {
       const hint = "Set the variable in the worker's environment, and pass --prepare-env NAME.";
       throw usageError("--prepare-env expects one name, without a value.", hint);

@@ -32,7 +32,7 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   // A leader can vanish without closing its connections, and only a probe notices that.
   const transport = Object.assign(send, { aside: httpTransportBy(cluster.dialer) });
   const client = createClient({ masters: cluster.masters, token: cluster.token, transport });
-  // With the shared token nobody is asked, so the gateway may start before the masters.
+  // The shared token needs no request for its name, so such a gateway can start before the masters.
   const isNamed = parseToken(cluster.token) && cluster.token !== sharedToken("gateway", cli.io.env);
   const id = options.id ?? (isNamed ? await tokenName(client, cli) : idOfHost());
   const endpoint = { port, listen, advertise, certFile, keyFile };
@@ -51,7 +51,7 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   if (tokenWatch.hasStopped) cli.exitCode = exitCodes.failed;
 }
 
-/** A gateway's token is good only for the gateway of its name, unless it is shared. */
+/** A gateway token is valid only for the gateway with the token's name, unless it is shared. */
 async function tokenName(client: Client, { io }: Cli): Promise<string> {
   const { name, role, shared } = await client.whoami({ signal: io.signal });
   if (role === "gateway") return shared ? idOfHost() : name;

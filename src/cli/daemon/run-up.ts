@@ -93,7 +93,7 @@ export function runUp(options: UpOptions, cli: Cli): Promise<void> {
 function envForMasters(env: Environment, dataDir: string, options: UpOptions): Environment {
   const { journal, journalFile = "" } = options;
   const token = secretVariable(env, "SKEIN_TOKEN") ?? "";
-  // Otherwise the token is a person's, and the masters need the one in their directory.
+  // Otherwise the token in the environment is a user's, and the masters must use the token in their data directory.
   const isForMasters =
     isOnPostgres(dataDir, journal) || journal || secretVariable(env, "SKEIN_KEY");
   const own = isForMasters && !parseToken(token) ? {} : { SKEIN_TOKEN: "", SKEIN_TOKEN_FILE: "" };
@@ -145,7 +145,7 @@ class Up {
     this.#options = options;
     this.#dataDir = resolve(options.data ?? defaultDataDir(cli.io.env));
     const joinedId = readJoinedMaster(this.#dataDir)?.id;
-    // Two machines may have one host name, but their masters cannot. The first machine's master is m1.
+    // Two machines may share a host name, but master ids are unique. The first machine's master is m1.
     const host = joinedId === undefined || joinedId === "m1" ? idOfHost() : joinedId;
     const hasApp = options.app !== undefined || options.workerWords?.includes("--app");
     const { appOutput: mode, json } = options;
@@ -206,7 +206,7 @@ class Up {
     }
   }
 
-  /** The loss is told first, because a program that is exiting waits only until the directory is gone. */
+  /** Reports lost work first, because an exiting parent program waits only until the directory is gone. */
   async #removeData(): Promise<void> {
     const { lossFd } = this.#options;
     const loss = lossText(this.#cluster.masters.filter(({ url }) => url !== ""));
@@ -271,7 +271,7 @@ class Up {
     if (!this.#cli.io.stderr.isTTY) return this.#note(later);
     try {
       const lines = await this.#cluster.inviteWorkers();
-      // The lines are not wrapped, so that they can be copied.
+      // The commands are not wrapped, so that they can be copied.
       this.#cli.raw(`Add a machine (valid for one hour):\n  ${lines.join("\n  ")}\n`);
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;

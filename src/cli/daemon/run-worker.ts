@@ -141,7 +141,8 @@ export async function runWorker(
     retentionClock,
     ...common,
   });
-  // It stays ready while the masters are away. Otherwise a platform would evict all workers with their blobs.
+  // The worker stays ready while the masters are unreachable. Otherwise a platform would evict all workers with their
+  // blobs.
   void connected.then(() => (isReady = true));
   announce(worker, connected, { options, cli, log, cluster });
   using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());

@@ -27,7 +27,7 @@ export function sandboxOptions(command: Command): Command {
     .option("--hide <path>", "with --sandbox, also hide this path; may be repeated", collected);
 }
 
-/** Returns the same options as words for the workers of `skein up`. `key` belongs to the master's --cert. */
+/** Returns the same options as arguments for the workers of `skein up`. `key` belongs to the master's --cert. */
 export function sandboxWords(
   flags: SandboxFlags & { readonly key?: string | undefined },
 ): string[] {
@@ -46,7 +46,7 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   if (missing !== undefined) {
     throw usageError(`--hide: ${missing} does not exist.`, "Correct the path, or create it first.");
   }
-  // A master of the same user may keep its data in a default location, whatever this worker was told.
+  // A master of the same user may keep its data in a default location, regardless of this worker's options.
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
   const beside = (dir: string) =>
     [stateDirsName, variablesFolderName].map((name) => join(dir, "..", name));
@@ -60,7 +60,7 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   };
 }
 
-/** A running slot would see a directory that is made later, as by the user's first `skein join`. */
+/** Creates the directory now. If it were created later, as by the first `skein join`, running slots could read it. */
 function makeEarly(dir: string): void {
   try {
     makeDir(dir, 0o700);

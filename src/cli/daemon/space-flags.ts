@@ -42,7 +42,7 @@ const spaces = {
 };
 const names = ["history", "archive", "databaseMax", "masterMemory"] as const;
 
-/** A wrong size is refused while the line is parsed, before an invitation is used or a unit is printed. */
+/** An invalid size is refused during argument parsing, before an invitation is used or a unit is printed. */
 export function spaceOptions(command: Command): Command {
   for (const name of names) {
     const { flag, help } = spaces[name];
@@ -54,7 +54,7 @@ export function spaceOptions(command: Command): Command {
   return command;
 }
 
-/** The options as words for the command line of `skein master`. */
+/** The options as arguments for `skein master`. */
 export function spaceWords(flags: SpaceFlags): string[] {
   return names.flatMap((name) =>
     flags[name] === undefined ? [] : [spaces[name].flag, flags[name]],

@@ -1,5 +1,5 @@
-// Reads --store, --store-grace and the variables that open the bucket. A URL with keys is refused, so the options
-// may stand in a child's arguments, in a unit and in the record of a join.
+// Reads --store, --store-grace and the variables with the bucket's credentials. A URL that contains keys is refused, so
+// the options can safely appear in a child's arguments, in a systemd unit and in the record of a join.
 
 import type { Command } from "commander";
 import { keyVariables, parseBucketUrl } from "../../lib/objects/s3-url.ts";
@@ -22,7 +22,7 @@ const keyNames = [
   ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"],
 ];
 
-/** A wrong value is refused while the line is parsed, before it is passed on. */
+/** An invalid value is refused during argument parsing, before it is passed on. */
 export function storeOptions(command: Command): Command {
   const checkedBy = (check: (text: string) => unknown) => (text: string) => {
     check(text);
@@ -41,7 +41,7 @@ export function storeOptions(command: Command): Command {
     );
 }
 
-/** The options as words for the command line of `skein master`. */
+/** The options as arguments for `skein master`. */
 export function storeWords({ store, storeGrace }: StoreFlags): string[] {
   return [
     ...(store ? ["--store", store] : []),
@@ -78,7 +78,7 @@ function rotatingKeys(env: Env) {
   };
 }
 
-/** Half of one pair is never completed from the other. */
+/** The key id and the secret always come from the same pair of variables, and are never mixed. */
 function keysIn(env: Env) {
   for (const names of keyNames) {
     const values = names.map((name) => secretVariable(env, name));

@@ -21,7 +21,7 @@ export function takesOptions(command: Command): Command {
     .option("--priority-max <n>", "accept only jobs with at most this priority", priority);
 }
 
-/** Checks the options, and returns them as words for the command line of `skein worker`. */
+/** Checks the options, and returns them as arguments for `skein worker`. */
 export function takesWords(flags: TakesFlags): string[] {
   const { queues = [], priorityMin, priorityMax } = takesOf(flags) ?? {};
   return [

@@ -32,7 +32,7 @@ export async function firstJob(
   app: string | undefined,
 ): Promise<string> {
   if (app === undefined) return "skein run -- echo hi";
-  // A suggestion is not worth a failed start.
+  // Startup must not fail because of a suggestion.
   const apps = await client?.apps({ retryMs: 0 }).catch(() => undefined);
   const task = apps?.items.find(({ name }) => name === app)?.tasks.find(({ offered }) => offered);
   return task ? `skein enqueue ${shellWord(task.name)} '{}'` : "skein enqueue TASK JSON";

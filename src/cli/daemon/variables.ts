@@ -1,4 +1,4 @@
-// The variables that stand for options of the long-running commands, as containers set them. A flag wins.
+// The environment variables for options of the long-running commands, as set in containers. A flag takes precedence.
 
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
@@ -17,7 +17,10 @@ export function withListenVariables<Flags extends ListenFlags>(
   return { ...(listen && { listen }), ...(advertise && { advertise }), ...flags };
 }
 
-/** It has no flag, because environments usually share their command lines. An empty value counts as unset. */
+/**
+ * There is no flag for this, because deployment environments usually share one command line. An empty value counts as
+ * unset.
+ */
 export function givenClusterName(env: Environment): string | undefined {
   const name = env["SKEIN_CLUSTER"]?.trim() || undefined;
   if (name === undefined || /^[\w.-]{1,64}$/.test(name)) return name;

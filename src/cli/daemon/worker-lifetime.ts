@@ -15,7 +15,7 @@ import type { Lifetime } from "./lifetime-flags.ts";
 
 export interface LifetimeOptions extends Lifetime {
   readonly graceMs: number;
-  /** The limit counts from this time of the clock, because loading an app may take long. */
+  /** The clock time from which the limit counts. It is passed in, because loading an app may take long. */
   readonly startedAt: number;
   readonly clock: Clock;
   readonly log: Log;
@@ -76,7 +76,7 @@ export class WorkerLifetime implements Disposable {
     const leftMs = () => Math.max(1, Math.round(endAt - clock.now()));
     this.#reached ??= "signal";
     if (holdsBlobs && hasOldLeader && (await this.#askLeader(graceMs, reason))) {
-      // The grace period holds even if the order never arrives.
+      // The grace period applies even if the leader's drain order never arrives.
       if (!this.#closing.signal.aborted)
         this.#timers.set(
           "signal",
@@ -106,7 +106,7 @@ export class WorkerLifetime implements Disposable {
       const { known, ordersReceived } = worker.agent.attempts;
       if (known > 0 || ordersReceived !== orders) [busyAt, orders] = [clock.now(), ordersReceived];
       if (clock.now() - busyAt < idleMs) return pollLater();
-      // If the leader is away, or an operator undoes the drain, the worker tries again after the same time.
+      // If the leader is unreachable, or an operator cancels the drain, the worker tries again after another idle period.
       busyAt = clock.now();
       void this.#leaveIdle(`it was idle for ${timeSpan(idleMs)}`).then(pollLater);
     };

@@ -93,7 +93,7 @@ type DirFlags = { readonly [Name in "in" | "dir" | "exclude"]?: FileFlags[Name] 
 interface Sent {
   readonly file: CommandFile;
   readonly times: readonly number[];
-  /** Set if `executable` cannot say it. */
+  /** Set if `executable` alone cannot express the file's mode. */
   readonly mode?: number | undefined;
 }
 

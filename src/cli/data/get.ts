@@ -42,7 +42,7 @@ export interface GetOptions extends ClusterOptions {
 interface LocatedValue {
   /** The value, with tags. */
   readonly json: string;
-  /** Where it goes without a PATH. This follows from what the user typed, never from the value. */
+  /** The destination if no PATH is given. It is derived from the user's arguments, never from the value. */
   readonly defaultPath: string;
 }
 

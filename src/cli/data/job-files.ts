@@ -2,7 +2,7 @@
 //
 // - Names are given in the order in which outcomes were recorded, and a file with the right hash is not
 //   fetched. So a second run finishes the first one, without a state file.
-// - A problem of one task does not cost the files of the others. One of the disk or the cluster stops all.
+// - An error that affects one task does not stop the other downloads. A disk or cluster error stops them all.
 
 import { join } from "node:path";
 import type { Client } from "../../client/index.ts";
@@ -47,7 +47,7 @@ export class JobFiles {
   readonly saved: SavedFile[] = [];
   /** The part of the folder's path that all tasks share. */
   readonly root: string;
-  /** A map has the progress line until its tasks have ended. */
+  /** A map uses the progress line itself until its tasks have ended. */
   showsProgress = false;
   /** The number of results that name files besides their outputs. */
   resultsWithKept = 0;
@@ -110,7 +110,7 @@ export class JobFiles {
     signal.throwIfAborted();
   }
 
-  /** Says what was saved, and sets the exit code. `isQuiet` leaves out the good news. */
+  /** Reports what was saved, and sets the exit code. `isQuiet` omits the success message. */
   conclude(job: string, { isQuiet }: { readonly isQuiet: boolean }): void {
     const cli = this.#cli;
     const { fail, warn } = cli.err.symbols;
@@ -184,7 +184,7 @@ export class JobFiles {
     }
   }
 
-  /** Rethrows an error that the other tasks would meet too. */
+  /** Records an error of one task. Rethrows an error that would affect the other tasks too. */
   #problem(task: string, error: unknown): void {
     if (!(error instanceof SkeinError && taskProblems.has(error.code))) throw error;
     if (++this.#unsaved > namedMax) return;

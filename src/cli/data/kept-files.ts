@@ -15,7 +15,7 @@ import { makeFolder } from "./save-files.ts";
 import { oneLine, type Transfer } from "./transfer.ts";
 
 const pollMs = 100;
-/** Most cancelled commands stop within this time, and the message then need not hedge. */
+/** Most cancelled commands stop within this time, so that the message can say for certain whether files were kept. */
 const stopMs = 1_500;
 
 export interface KeptSigns {

@@ -9,7 +9,7 @@ export class NameClaims {
   readonly #ignoresCase: boolean;
   readonly #ignoresForm: boolean;
 
-  /** `isOneName` says whether the disk takes two spellings for one name. */
+  /** `isOneName` returns whether the file system treats two spellings as the same name. */
   constructor(isOneName: (a: string, b: string) => boolean) {
     this.#ignoresCase = isOneName("a", "A");
     this.#ignoresForm = isOneName("\u00e9", "e\u0301");

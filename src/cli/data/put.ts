@@ -1,4 +1,4 @@
-// Runs `skein data put`. Only a source whose end proves its success replaces a value unasked.
+// Runs `skein data put`. A value is replaced by default only if the source can confirm that it is complete.
 
 import { stat } from "node:fs/promises";
 import { basename, resolve } from "node:path";
@@ -34,7 +34,7 @@ export async function putData(
   const name = nameFor(source, options, cli);
   const client = await cli.client(options);
   const replace = source.kind !== "pipe" || options.replace === true;
-  // The master decides. Asking first saves the upload, and leaves the pipe unread.
+  // The master enforces this too. Checking first avoids the upload, and leaves the pipe unread.
   if (!replace && (await exists(name, client, cli))) throw wouldReplace(name);
   using transfer = new Transfer(cli, client);
   const file = await upload(source, { ...options, name }, transfer, cli);

@@ -40,7 +40,7 @@ export function sendInputs(
   async function* sent() {
     using transfer = new Transfer(cli, client);
     const put = async (file: InputFile) => {
-      // The job's own progress takes the line once its first input is there.
+      // The job's progress display takes over the progress line once the first input is uploaded.
       const isQuiet = file !== files[0];
       const { exclude: without, ignoreMtimes } = flags;
       const options = { name: file.name, without, ignoreMtimes, isQuiet };
@@ -77,7 +77,7 @@ async function* storedInOrder(
   const ahead: Promise<unknown>[] = [];
   for (;;) {
     const next = rest.next();
-    // A silent pipe must not hold back the inputs that are ready.
+    // An idle pipe must not delay the inputs that are ready.
     for (let [first] = ahead; isLive && first; [first] = ahead) {
       if (await Promise.race([next.then(() => true), first.then(() => false)])) break;
       yield await ahead.shift();
@@ -85,7 +85,7 @@ async function* storedInOrder(
     const { done, value } = await next;
     if (done) return yield* ahead;
     const input = store(value);
-    // A failure is thrown when its input has its turn.
+    // The error is thrown later, when this input is awaited in order.
     input.catch(() => {});
     if (ahead.push(input) === uploadsAhead) yield await ahead.shift();
   }

@@ -1,5 +1,5 @@
-// The checks of a cluster that no master can make: what this machine reaches, its own clock and version, and the
-// backups. They are pure functions of what examine.ts has measured. reported-checks.ts has the masters' own view.
+// The cluster checks that no master can perform: what this machine can reach, its own clock and version, and the backups.
+// They are pure functions of what examine.ts has measured. reported-checks.ts has the masters' own view.
 
 import type { MastersView, WorkerView } from "../../client/index.ts";
 import { count, duration, listed, plural } from "../../text/format.ts";

@@ -1,5 +1,5 @@
-// Tells when a master's archive or history covers less time than it should, because its room is used up. The master
-// says whether that is so. It is only a warning, because the cluster works as before.
+// Warns when a master's archive or history covers less time than it should, because it has reached its size limit. The
+// master reports this condition. It is only a warning, because the cluster works as before.
 
 import type { StatusView } from "../../client/index.ts";
 import { moreSpace } from "../../protocol/data/archive-bounds.ts";

@@ -154,7 +154,7 @@ async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "a
 interface Visit {
   readonly found: Cluster;
   readonly client: Client;
-  /** Another client. Following the leader may leave one at an address that this machine cannot reach. */
+  /** A separate client, because a redirect to the leader may leave it at an address that this machine cannot reach. */
   readonly forLeader: Client;
   readonly options: DoctorOptions;
   readonly io: DoctorIo;
@@ -214,7 +214,7 @@ async function* examineFleet(visit: Visit): AsyncGenerator<CheckResult> {
   await client.version({ signal }).catch(() => {});
   const who = await client.whoami({ signal });
   if (!who.own) yield network.checkBearer(who);
-  // A token without a pin goes only to the address that it was given.
+  // A token without a pin is sent only to the address that the user gave.
   const advertised = who.own || parseToken(found.token)?.pin ? who.masters : [];
   const reached = await reachAlso(advertised, visit);
   yield* network.checkAddresses(reached, advertised);

@@ -25,7 +25,7 @@ export function adviceFor(cause: Cause, port: number): string {
   }[cause];
 }
 
-/** One master may answer at several addresses, so this counts no masters. At least one address has answered. */
+/** Counts addresses, not masters, because one master may have several. At least one address has responded. */
 export function checkAddresses(
   reached: readonly Reached[],
   advertised: readonly string[],

@@ -1,4 +1,4 @@
-// Measures the way from this machine to one address of a master.
+// Measures the network path from this machine to one address of a master.
 
 import { addresses } from "../../client/index.ts";
 import { isSilence, slowMasterHint } from "../../client/transport.ts";

@@ -1,4 +1,4 @@
-// Finds the services whose replicas can be called from other machines, past every gateway.
+// Finds the services whose replicas can be called directly from other machines, bypassing the gateways.
 
 import type { Client, StatusView } from "../../client/index.ts";
 import { exposureOf } from "../../display/service-text.ts";
@@ -13,7 +13,7 @@ export async function examineReplicas(
   signal: AbortSignal,
 ): Promise<CheckResult[]> {
   if (Object.keys(services).length === 0) return [];
-  // A leader that cannot answer is the result of another check.
+  // Another check reports an unresponsive leader.
   const list = leader && (await client.services({ signal, strong: true }).catch(() => undefined));
   if (!list) return [unknown(check, "only the leader knows the replicas' addresses")];
   const [first, ...rest] = list.items.flatMap((service) => exposureOf(service) ?? []);

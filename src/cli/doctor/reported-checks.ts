@@ -1,5 +1,5 @@
-// The checks that repeat what a master reports. They measure nothing and have no thresholds: the master says who
-// leads, who is away and who is lost, and protocol/health.ts judges its numbers.
+// The checks that relay what a master reports. They measure nothing and have no thresholds: the master reports the leader
+// and the absent or lost members, and protocol/health.ts evaluates its numbers.
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { archiveLevel, clockLevel } from "../../protocol/health.ts";

@@ -5,9 +5,9 @@ import type { MastersView } from "../../client/index.ts";
 import { unknown, ok, type CheckResult } from "./check-result.ts";
 
 interface Engine {
-  /** No identity reveals these. */
+  /** The kinds of restore that no storage identity can detect. */
   readonly inherent: string;
-  /** Each restore with the parts that reveal it. */
+  /** Each kind of restore, with the parts of the identity that detect it. */
   readonly revealed: readonly (readonly [restore: string, ...parts: string[]])[];
 }
 

@@ -25,7 +25,7 @@ export function checkSchedules(masters: Masters, schedules: Schedules, now: numb
 
 function checkTzdata(masters: Masters, schedules: Schedules, now: number): CheckResult {
   const releases = [...new Set(masters.map(({ tzdata }) => tzdata ?? ""))].toSorted();
-  // Every year has had a new release by July.
+  // Every year so far has had a new tzdata release by July.
   const isOld = now > Date.UTC(Number.parseInt(releases[0] ?? "") + 1, 6);
   const each = masters.map(({ id, tzdata }) => `${id} has ${tzdata}`).join(", ");
   const what =

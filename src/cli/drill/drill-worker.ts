@@ -1,5 +1,5 @@
 // One of a drill's two workers, in a process of its own. It offers no cpu, no memory and no room for blobs.
-// If the drill's command dies, this worker's stdin closes, and the worker cleans up in its place.
+// If the drill's command dies, this worker's stdin closes, and the worker performs the cleanup instead.
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -23,7 +23,10 @@ export interface WorkerPlan {
   readonly trusted: Dialer["trusted"];
 }
 
-/** The plan has a token, which other users could read on a command line, and which a file could outlive. */
+/**
+ * The plan is passed in this variable because it contains a token. Other users could read it on a command line, and a
+ * file could outlive the drill.
+ */
 const planName = "SKEIN_DRILL_WORKER";
 /** One worker has room for all tasks of a drill. */
 const tasksMax = 8;

@@ -1,4 +1,4 @@
-// The steps of a drill. Each causes something, watches what follows, and holds it against a promise of
+// The steps of a drill. Each triggers an event, observes the cluster's reaction, and compares it with a guarantee in
 // docs/reference/deployment.md (X27).
 
 import { isRunning } from "../../lib/own-process.ts";
@@ -116,7 +116,7 @@ export async function finish(stage: Stage, cli: Cli): Promise<Check[]> {
   return [{ name: "outcomes", kept, text, ...untimed }];
 }
 
-/** Returns the time from just before the cause until it is over, or null if that never happens. */
+/** Returns the time from just before the trigger until the awaited condition holds, or null if it never does. */
 async function timed(
   stage: Stage,
   expectedMs: number,

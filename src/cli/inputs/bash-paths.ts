@@ -1,4 +1,4 @@
-// The paths that a pattern gives under `--here`, which are those of the submitter's shell.
+// Expands a pattern under `--here` to the same paths that the submitter's shell would produce.
 
 import { spawnSync } from "node:child_process";
 import { spelledGlob } from "./glob.ts";

@@ -1,4 +1,4 @@
-// Tells the placeholders of `skein map` from the braces of other languages, without looking at the inputs.
+// Distinguishes the placeholders of `skein map` from the braces of other languages, without reading the inputs.
 //
 // A name or a number in braces is a placeholder, and must be filled in or refused. The few exceptions here are the forms
 // that people do not write as placeholders. For any other literal text, there is --literal.

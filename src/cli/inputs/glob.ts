@@ -231,7 +231,7 @@ function collect(bytes: Buffer, isFolder: boolean, search: Search): void {
   search.spelled?.add(bytes.toString());
 }
 
-/** Refuses a path that cannot be examined, because it may hide matches. Where nothing is, nothing is missed. */
+/** Refuses a path that cannot be examined, because it may hide matches. A path that does not exist hides nothing. */
 async function skip(
   path: Buffer,
   { code }: NodeJS.ErrnoException,

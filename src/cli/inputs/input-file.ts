@@ -28,7 +28,7 @@ export function nameAmong(bases: readonly string[], path: string): string {
   return names.find((name) => isFileName(name) && !isAbsolute(name)) ?? basename(path);
 }
 
-/** A program would take a path that begins with a dash for an option. */
+/** A program would mistake a path that begins with a dash for an option. */
 export function asArgument(path: string): string {
   return path.startsWith("-") ? `./${path}` : path;
 }

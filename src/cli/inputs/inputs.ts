@@ -124,7 +124,7 @@ interface InputSource {
   readonly source: TextSource;
 }
 
-/** Nothing is opened before its turn, because one program may write to several named pipes in order. */
+/** Files are opened lazily and in order, because one program may write to several named pipes in sequence. */
 async function find(
   word: string,
   flag: string,
@@ -136,7 +136,7 @@ async function find(
       return { kind: "pipe", source: { name: "stdin", bytes: stdin, encoding, say } };
     throw usageError(`${flag} - reads stdin, but stdin is a terminal.`, "Pipe something into it.");
   }
-  // A file with this name hides no range, and a stray file named "*.png" hides no other files.
+  // A range or a pattern takes precedence over a file of the same name, such as a stray file named "*.png".
   if (flag === "--input" && /^-?\d+\.\.[-\d.]+$|\*/.test(word)) return undefined;
   const path = resolve(cwd, word);
   const stats = await stat(path).catch(() => undefined);

@@ -83,7 +83,7 @@ function depthOf(line: string): number {
   return depth;
 }
 
-/** Finds each number that JavaScript would spell differently, and each key that it would move. */
+/** Matches numbers that JavaScript would format differently, and integer keys, which it would reorder. */
 const mayChange = /\d[.eE]|\d{16}|-0|"\d+"\s*:/;
 
 /** @throws SyntaxError, or SkeinError `bad_line` for a number that a function cannot get */

@@ -43,8 +43,8 @@ export function literalMarks(values: readonly string[] = []): string[] {
 }
 
 /**
- * Lets the command set the variables that have placeholders. A worker fills in only arguments, and only those identify an
- * input for --resume, so this is right with workers and masters of every version.
+ * Wraps the command so that it sets the variables that contain placeholders. A worker substitutes only in arguments, and
+ * only arguments identify an input for --resume, so this works with workers and masters of every version.
  *
  * @param assignments each is NAME=value
  */

@@ -97,7 +97,10 @@ function isOutside(path: string): boolean {
   return isAbsolute(path) || withSlashes(path).split("/").includes("..");
 }
 
-/** Keeps the entire path of a file from elsewhere, so that files of one name stay apart, and neighbors together. */
+/**
+ * Keeps the full path of a file outside the working directory, so that files with the same name stay apart and siblings
+ * stay together.
+ */
 function inside(text: string, cwd: string): string {
   const path = absolute(text, cwd);
   const near = relative(cwd, path) || ".";
@@ -120,7 +123,10 @@ function nameOf(path: string, template: string): string {
   );
 }
 
-/** Omits the files that another one includes. A worker would rename them, and the command would not find them. */
+/**
+ * Omits files that lie inside a folder that is also sent. A worker would rename them, and the command would not find
+ * them.
+ */
 function distinct(files: readonly InputFile[], input: number): InputFile[] {
   const kept: InputFile[] = [];
   for (const file of files.toSorted((a, b) => a.name.length - b.name.length)) {

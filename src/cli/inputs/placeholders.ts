@@ -5,7 +5,7 @@
 //   {name} {2}                  a column of --rows or --grid, by name or number; {name/} {2.} and so on work too
 //   {out}  the output folder, with --out or --send
 //
-// braces.ts tells them from the braces of other languages.
+// braces.ts distinguishes them from the braces of other languages.
 //
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
@@ -309,7 +309,7 @@ function filledInput(item: unknown, number: number, columns: readonly string[]):
   };
 }
 
-/** A task is known by its entire input, even if its command uses only a part (display/input-label.ts). */
+/** A task is labeled with its entire input, even if its command uses only a part (display/input-label.ts). */
 function knownBy(item: unknown, hasOwnFiles: boolean): Row {
   if (Array.isArray(item)) return Object.fromEntries(item.map((cell, i) => [i + 1, cell]));
   if (!isRow(item)) return item instanceof InputFile && !hasOwnFiles ? {} : { "": textOf(item) };

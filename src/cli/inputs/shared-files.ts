@@ -20,7 +20,10 @@ export async function* withoutClashes(items: AsyncIterable<unknown>, flags: Shar
   }
 }
 
-/** Whether --in or --dir brings this very file. Another one in its place is refused, because {} would name that. */
+/**
+ * Whether --in or --dir already sends this same file. A different file at its path is refused, because {} would refer to
+ * it.
+ */
 export function comesWithJob({ path, name }: InputFile, flags: SharedFlags): boolean {
   const { in: sent = [], dir, exclude = [] } = flags;
   const parts = name.split("/");

@@ -1,5 +1,6 @@
-// Finds the separator and the header of a table from its first lines. Each is declared, follows from the columns that the
-// command names, or is the only one possible. Otherwise the table is refused, because a wrong guess loses a row silently.
+// Determines the separator and the header of a table from its first lines. Each must be declared, be implied by the
+// columns that the command names, or be the only possibility. Otherwise the table is refused, because a wrong guess would
+// silently lose a row.
 
 import { CsvError, type Options, parse } from "csv-parse/sync";
 import { shellWord } from "../../text/shell/command-line.ts";
@@ -48,7 +49,8 @@ const common = {
   trim: true,
   // A file written by several programs can mix line endings.
   record_delimiter: ["\r\n", "\n", "\r"],
-  // This accepts 5" disk. Beside `trim`, text after a closing quote remains an error, so no open quote swallows rows.
+  // This accepts a bare quote, as in 5" disk. With `trim`, text after a closing quote is still an error, so an unclosed
+  // quote cannot swallow rows.
   relax_quotes: true,
   // The reader checks the widths, to allow for titles and for a separator at the end of each line.
   relax_column_count: true,

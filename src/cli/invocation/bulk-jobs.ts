@@ -1,5 +1,5 @@
-// Applies one change to all jobs that match a filter. Only --expect ties it to a count, because the count of a
-// flood is never the same twice.
+// Applies one change to all jobs that match a filter. The number of jobs is checked only with --expect, because it keeps
+// changing while jobs flood in.
 
 import { inParts, refusalText } from "../../client/bulk-parts.ts";
 import type { BulkView } from "../../client/index.ts";
@@ -115,7 +115,7 @@ export function showChange(
   if (view.done > 0) cli.say(`${cli.err.symbols.ok} ${plural(view.done, "job")} ${done}.`);
 }
 
-/** Says why a job is refused, or what it is warned of. */
+/** Prints why the change was refused for a job, or the warning about that job. */
 export function sayAbout(item: BulkItem, cli: Cli, name = shortId(item.id)): void {
   const { ok, cancelled, warnings = [] } = item;
   const { fail, warn } = cli.err.symbols;

@@ -7,7 +7,7 @@ import { secretVariable } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 import type { Cli } from "./cli.ts";
 
-/** Includes what is only meant as a URL, because an error about any other argument would quote its password. */
+/** Also matches malformed URLs, because an error about an ordinary argument would quote it, including the password. */
 const databaseValue = /^[\s"']*[\w+:-]+:\/\/|^[\w.-]+:\S*@|^(\w+=\S*\s+)*password=|^$/;
 
 /** The commands that connect to a cluster. A test compares this with the program. */
@@ -55,7 +55,7 @@ export function prepareForDatabase(program: Command, argv: readonly string[], cl
   });
 }
 
-/** Otherwise `skein why --database JOB` would take the job for a URL. */
+/** Otherwise `skein why --database JOB` would parse the job as a URL. */
 function takeNoValue(command: Command): void {
   for (const option of command.options) if (option.long === "--database") option.optional = false;
   command.commands.forEach(takeNoValue);

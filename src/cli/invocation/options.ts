@@ -8,7 +8,7 @@ const showGroup = "Global options:";
 
 /** Adds the options that select a cluster. */
 export function locationOptions(command: Command, { isDaemon = false } = {}): Command {
-  // A daemon has this option only to pass it to a subcommand, or to say what to use instead.
+  // A daemon accepts this option only to pass it to a subcommand, or to suggest an alternative.
   const database = new Option("--database [url]", "database of the cluster (DATABASE_URL)");
   return command
     .addOption(

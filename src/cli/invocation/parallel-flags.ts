@@ -98,7 +98,7 @@ export function jobsHint(text: string): string | undefined {
   return `Specify the number of tasks. For this machine, that is -j $(($(nproc)${text}))${more}.`;
 }
 
-/** The largest need at which the tasks fit. Amounts are counted in thousandths. */
+/** Returns the largest CPU need per task at which this many tasks fit. Amounts are counted in thousandths. */
 export function cpuShare(cpus: number, tasks: number): number {
   return Math.max(1, Math.floor((cpus * 1_000) / tasks)) / 1_000;
 }

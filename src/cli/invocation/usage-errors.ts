@@ -88,7 +88,7 @@ export function checkVerb([noun, verb = ""]: readonly string[]): void {
   if (meant) throw usageError(`Unknown command '${verb}'.`, `Did you mean ${meant}?`);
 }
 
-/** Messages quote these paths, and a master would name a directory after the password. */
+/** Refuses a URL given as a path. Messages would quote its password, and a master would name a directory after it. */
 export function checkPaths(command: Command): void {
   const { data, tokenFile } = command.opts<{ data?: string; tokenFile?: string }>();
   for (const [flag, path] of Object.entries({ "--data": data, "--token-file": tokenFile })) {

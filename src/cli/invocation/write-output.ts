@@ -1,4 +1,4 @@
-// Writes a task's output. It is no method of `Cli`, because only a few commands need the filter for terminals.
+// Writes a task's output. This is not a method of `Cli`, because only a few commands need the terminal filter.
 
 import { TerminalText } from "../text/terminal-text.ts";
 import type { Cli } from "./cli.ts";

@@ -1,5 +1,5 @@
-// Reads the address and the token of `skein join`, however they were pasted. No error quotes a word, because any
-// of them may be a piece of a secret.
+// Reads the address and the token of `skein join`, however they were pasted. No error quotes an argument, because any of
+// them may be part of a secret.
 
 import { parseToken, tokenPrefix } from "../../protocol/access/token.ts";
 import { urlOfAddress } from "../../client/address.ts";
@@ -43,7 +43,7 @@ export function parseJoinCommand(text: string): JoinCommand {
   return { kind: "new", url: urlOfAddress(address), token };
 }
 
-/** A token whose beginning is damaged must not be taken for an address, and sent to a name server. */
+/** A token with a damaged prefix must not be mistaken for an address and sent to a name server. */
 function mayBeToken(word: string): boolean {
   return word.includes(tokenPrefix) || /^[\w-]{40,}$|(?=[\w-]*[A-Z])[\w-]{40}/.test(word);
 }

@@ -33,7 +33,7 @@ export async function checkMasterDir(
       });
     }
     lock.release();
-    // The machine that began the cluster has never joined. It needs to after another made a new key.
+    // The machine that created the cluster has never joined it, but must join after another master has rotated the key.
     if (isFit || readJournalUrl(dataDir) === undefined) continue;
     isFit = (await latestUsableFile(join(dir, id, "snapshots"), { journalId })) !== undefined;
   }

@@ -1,7 +1,7 @@
 // Decides whether the only worker of a data directory is this host's, although it last ran under another host name
 // (M14). The host may have been renamed, as a container is at each start. Or another host shares the directory.
 //
-// Nothing on the disk proves either, so the decision rests on the directory and on what the caller could do otherwise:
+// Nothing on the disk distinguishes these cases, so the decision depends on the directory and on the invitation:
 //
 // | the directory is                      | with a valid invitation | without one |
 // | ------------------------------------- | ----------------------- | ----------- |
@@ -32,7 +32,10 @@ export interface WorkerSearch {
   readonly isOnNetwork?: (dataDir: string) => boolean;
 }
 
-/** Returns this host's file, or undefined if `workerFile` has the answer, which may change until a token is stored. */
+/**
+ * Returns this host's file, or undefined to leave the choice to `workerFile`, whose result may change until a token is
+ * stored.
+ */
 export async function chooseWorkerFile(search: WorkerSearch): Promise<string | undefined> {
   const { dataDir, env } = search;
   const own = hostWorkerFile(dataDir, env);

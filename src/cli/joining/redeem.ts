@@ -69,7 +69,7 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
   const isFree = offered?.role === "worker" && offer.id === undefined;
   const joining = isFree ? joinUnderFreeName(joinAs, { ...offer, id, hash }, cli) : joinAs(id);
   const answer = await joining.catch((error: unknown) => {
-    // After a conflict the secret is of no use: the cluster has not taken it, or has ended it.
+    // After a conflict the secret is useless: the cluster has either not accepted it, or has revoked it.
     if (isConflict(error)) stored();
     throw error;
   });
@@ -98,7 +98,7 @@ async function store(offer: Offer, answer: JoinedView, token: string): Promise<R
   return { kind: "stored", joined };
 }
 
-/** Whether the line can create a worker other than this one. An old line in a unit file cannot. */
+/** Whether the join command can create a worker other than this one. An old command in a unit file cannot. */
 export async function canJoinBeside(
   worker: Joined,
   { url, token }: Pick<Offer, "url" | "token">,
@@ -114,8 +114,8 @@ export async function canJoinBeside(
 }
 
 /**
- * A worker takes its host's name, unless another has it. The second name is not a count such as `vm-2`, which
- * may belong to a worker that is off: joining under a name ends that name's token.
+ * A worker takes its host's name, unless that name is in use. The fallback is not a numbered name such as `vm-2`, which
+ * may belong to a worker that is offline: joining under a name revokes that name's token.
  */
 async function joinUnderFreeName(
   joinAs: (name: string) => Promise<JoinedView>,

@@ -21,7 +21,9 @@ import { renameHint } from "./own-worker.ts";
 import type { JoinTarget } from "./join-target.ts";
 import { clientAt, type Offer } from "./redeem.ts";
 
-/** Returns what the same line gave this machine before. With another --id, the line makes a new worker. */
+/**
+ * Returns the membership that the same join command created earlier. With another --id, the command creates a new worker.
+ */
 export function joinedBy({ token, id, dataDir, env, chosenFile }: Offer): Joined | undefined {
   const hash = hashOfToken(token);
   return readIntact(joinedFiles(dataDir, env, chosenFile)).find(

@@ -21,7 +21,7 @@ export function tokenName(text: string): string {
   throw usageError("A token was passed instead of a name.", "`skein token list` shows the names.");
 }
 
-/** Warns if this role could become an admin by a task that reads a master's files (D11). */
+/** Warns if this role could gain admin rights by running a task that reads a master's files (D11). */
 export async function warnOfExposedSecrets(role: string, client: Client, cli: Cli): Promise<void> {
   if (role !== "submitter" && role !== "operator") return;
   const exposing = await workersBesideMasters(client).catch(() => []); // The token is made by now.

@@ -11,7 +11,7 @@ import { usageError } from "../text/errors.ts";
 export interface TokenEndpoints {
   readonly urls: readonly string[];
   readonly isPinned: boolean;
-  /** What the person must know about them. */
+  /** A caveat about these addresses, to show to the user. */
   readonly note: string | undefined;
 }
 

@@ -15,7 +15,7 @@ export const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exi
 
 const pathFlags = ["hide", "app", "appDir", "envFile"];
 
-/** Returns the options on the command line as words, except --id and the named ones. */
+/** Returns the options on the command line as arguments, except --id and those in `except`. */
 export function wordsExcept(command: Command, except: readonly string[]): string[] {
   const words = command.options.flatMap((option) => {
     const [name, flag] = [option.attributeName(), `--${option.name()}`];

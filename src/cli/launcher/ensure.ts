@@ -62,7 +62,7 @@ export async function ensureRunning(options: EnsureOptions): Promise<Ensured> {
   try {
     using _lock = await lockLauncher(dataDir);
     checkNotMoved(dataDir);
-    // Only the application ends its level cap by omitting the variable, which an operator's shell usually lacks.
+    // Only the application removes its level cap by omitting the variable, because an operator's shell usually lacks it.
     const kept = cap === undefined && options.app === undefined ? lastLevelCap(dataDir) : undefined;
     const env = { ...options.env, ...(kept && { SKEIN_FEATURE_LEVEL: String(kept) }) };
     const found = runningLaunched(dataDir);
@@ -78,7 +78,7 @@ export async function ensureRunning(options: EnsureOptions): Promise<Ensured> {
   }
 }
 
-/** A setting is no reason to replace a master, because two applications may disagree about it. */
+/** A different setting never causes a master to be replaced, because two applications may disagree about it. */
 function ignoredMemory(dataDir: string, bytes: number | undefined): string | undefined {
   if (bytes === undefined) return undefined;
   const running = runningLaunched(dataDir);
@@ -147,7 +147,7 @@ async function findOrStart(options: EnsureOptions): Promise<Ensured> {
   });
 }
 
-/** From another container, the master's address leads to nothing, or to the master of another folder. */
+/** From another container, the master's address reaches either nothing or the master of another directory. */
 const refusals: readonly string[] = ["unreachable", "unauthorized"];
 
 /** Otherwise a developer's copy of the application would join production, and run its jobs. */
@@ -211,7 +211,7 @@ function soon(): AbortSignal {
   return AbortSignal.timeout(askMs);
 }
 
-/** Returns an error that may pass, and throws any other. */
+/** Returns the error if it is transient, and throws it otherwise. */
 function transient(error: unknown): SkeinError {
   if (error instanceof Error && error.name === "TimeoutError") {
     return new SkeinError("stalled", "It does not respond.");

@@ -71,7 +71,7 @@ function checkLocation(dir: string): void {
 /** Whether the disk lacks the bytes or inodes for a start. Only a write reveals a quota. */
 export function isDiskFull(dataDir: string, bytesMin = 0): boolean {
   if (!existsSync(dataDir)) return false;
-  // A file system that has no such limit, or does not tell, reports a total of 0.
+  // A file system that has no such limit, or does not expose it, reports a total of 0.
   const { blocks, bavail, bsize, files, ffree } = statfsSync(dataDir);
   if ((blocks > 0 && bavail * bsize < bytesMin) || (files > 0 && ffree < inodesMin)) return true;
   return !takesMore(join(launcherDir(dataDir), "disk"));

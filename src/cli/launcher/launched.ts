@@ -46,7 +46,7 @@ const exitMs = 2_000;
 /** Outside Linux, identifying a process runs `ps`, which is too slow for every poll. */
 const identifyMs = 1_000;
 
-/** The master that this process has started. It takes its lock only later. */
+/** The pid of the master that this process has started, which may not have taken its lock yet. */
 let ownChild: number | undefined;
 let identified: { key: string; at: number; presence: ReturnType<typeof presenceOf> } | undefined;
 
@@ -123,7 +123,9 @@ function recentPresence(record: Launched) {
   return identified.presence;
 }
 
-/** Processes that started in the same clock tick have the same birth, so an edited pid could pass for the master. */
+/**
+ * Processes that started in the same clock tick have the same `birth`, so an edited pid could be mistaken for the master.
+ */
 function presenceOfMaster(record: Launched) {
   const presence = presenceOf(record);
   const isOther = presence === "present" && !commandLine(record.pid)?.includes(" --launched");
@@ -139,7 +141,7 @@ export function stopLaunched(launched: Launched): Promise<void> {
   return presenceOfMaster(launched) === "present" ? stopBySignal(launched) : stopByRecord(launched);
 }
 
-/** The journal is safe at any moment, so a master that hangs is killed. */
+/** The journal is crash-safe, so a master that hangs is killed. */
 async function stopBySignal(launched: Launched): Promise<void> {
   const { pid } = launched;
   // After SIGTERM, it would wait for the applications to leave.
@@ -153,7 +155,7 @@ async function stopBySignal(launched: Launched): Promise<void> {
 /**
  * Stops a master that cannot be identified, and so must not be signaled (M10). It watches its record, which only the
  * folder's owner can write. Version 0.8.0 does not know `stop`, but exits when the record no longer has its pid.
- * Windows has no signal for an orderly stop, so it always takes this way, but can identify a master that hangs.
+ * Windows has no signal for an orderly stop, so it always uses this method. It can still identify a hung master.
  */
 async function stopByRecord(launched: Launched): Promise<void> {
   const { pid, ...rest } = launched;

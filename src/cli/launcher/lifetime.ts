@@ -135,7 +135,7 @@ export class Lifetime implements Disposable {
   }
 }
 
-/** Notices a deleted folder before the next check does, so that this master does not write into a successor's. */
+/** Watches for the directory's deletion between polls, so that this master does not write into a successor's directory. */
 function watchRecord(dataDir: string, onEvent: () => void): FSWatcher | undefined {
   try {
     return watch(recordFile(dataDir), onEvent).on("error", onEvent);

@@ -74,7 +74,7 @@ async function obstacleTo(own: Installation, master: Launched, options: StartOpt
   return hasChanged(own) ? "it is still being installed." : undefined;
 }
 
-/** Tells a truncated script from a patched one. A trial does not load them all. */
+/** Distinguishes a truncated script from a patched one. A trial master does not load every script. */
 function hasSyntaxError(file: string): boolean {
   // Other runtimes would run the script.
   if (process.versions["bun"] ?? process.versions["deno"]) return false;

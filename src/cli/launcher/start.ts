@@ -21,7 +21,7 @@ import { launchedId, logFile, readLaunched, readLauncherFile, recordLaunched } f
 export interface StartOptions {
   /** An absolute path. */
   readonly dataDir: string;
-  /** The pid of the test that the master ends with. */
+  /** The pid of the test process. The master exits when that process does. */
   readonly owner?: number | undefined;
   readonly env: Io["env"];
 }
@@ -40,7 +40,7 @@ export async function startDetached({ dataDir, owner, env }: StartOptions): Prom
   // A copy accepts the tokens of the original, so it must not take the port that the original's clients know.
   if (!readLaunched(dataDir)) rmSync(join(launcherDir(dataDir), "port"), { force: true });
   const port = /^\d+$/.exec(readLauncherFile(dataDir, "port") ?? "")?.[0] ?? "0";
-  // The path may lead through a link in a release, which the master outlives.
+  // The path may contain a symlink in a release directory, which can be deleted while the master still runs.
   const clusterArgs = [
     "--data",
     realpathSync.native(dataDir),
@@ -73,7 +73,8 @@ export async function startDetached({ dataDir, owner, env }: StartOptions): Prom
     code: { ...code, level: featureLevelOf({}, env) ?? code.level },
     memoryBytes: memoryIn(env),
   });
-  // The master waits for this, and exits if it then finds no record of itself. So none runs that cannot be stopped.
+  // The master waits for stdin to close, and exits if it then finds no record of itself. So every running master has a
+  // record by which it can be stopped.
   child.stdin?.destroy();
   return {
     async failure() {

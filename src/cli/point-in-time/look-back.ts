@@ -1,5 +1,5 @@
-// What `--at` changes for a command: the client reads a point in time, the point in time is said first (X9), and suggested
-// commands stay in the past.
+// Implements `--at` for a command: the client makes point-in-time queries, the output begins with that time (X9), and
+// suggested commands get the same `--at`.
 
 import type { AsOf } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -8,7 +8,7 @@ import { parsePointInTime } from "./time-flag.ts";
 
 /** These commands take `--at`. */
 const looksBack = /^skein (status|why|(job|task|worker|queue|service|schedule) (list|get))\b/;
-/** These show what never changes. */
+/** The output of these commands does not depend on the point in time. */
 const isTimeless = /^skein (logs|results|incident)\b/;
 const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
 

@@ -22,14 +22,14 @@ export function parsePointInTime(typed: string, flag: string, now = Date.now()):
 
 /** Like `parsePointInTime` for `skein logs`, where a number is Unix time, as for `docker logs`. */
 export function parseSince(typed: string, now: number): number {
-  // For this option, a day or a month alone has always been one in UTC, and a zone of the USA has been known.
+  // For compatibility, this option reads a bare date or month as UTC, and accepts US time zone abbreviations.
   const isOlder = /^\d{4}-\d\d(?:-\d\d)?$|^\d{4}-.* [ECMP][SD]T$/i.test(typed);
   const wall = isOlder ? Date.parse(typed) : NaN;
   if (!Number.isNaN(wall)) return wall;
   return parseTime(typed.replace(/^(?=\d{10}(?:\.\d+)?$)/, "@"), "--since", now, `Use ${forms}.`);
 }
 
-/** Reads a time that may be in the future. It needs its date, because "09:00" or "2h" could mean either way. */
+/** Parses a time that may be in the future. It must include a date, because "09:00" or "2h" could be past or future. */
 export function parseDatedTime(typed: string, flag: string, now: number): Date {
   const hint = 'Specify a date and time, such as "2027-03-01 09:00".';
   if (/^\d{4}-|^@/.test(withIsoDay(typed))) return new Date(parseTime(typed, flag, now, hint));
@@ -52,7 +52,7 @@ function refusing(typed: string, flag: string): Refuse {
 
 type Refuse = (why: string, hint: string) => SkeinError;
 
-/** A "reading" is what a local clock shows, counted like a time in UTC. */
+/** A "reading" is a local wall-clock time, encoded as if it were UTC. */
 function localOf(text: string, now: number, refuse: Refuse): number | undefined {
   const [whole, day, hour, minutes, seconds = "0", half] = clockPattern.exec(text) ?? [];
   if (!whole || (hour !== undefined && (minutes ?? half) === undefined)) return undefined;

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { limits } from "../../protocol/limits.ts";
 
 const ownPipe = "/proc/self/fd/0";
-/** The kernel gives a pipe the mode 0o600, and a bit for executing means nothing on it. */
+/** The kernel gives a pipe the mode 0o600. The execute bit has no effect on a pipe, so it can serve as a mark. */
 const markedMode = 0o700;
 
 export function isMarked({ mode }: Stats): boolean {
@@ -20,10 +20,9 @@ export function isMarked({ mode }: Stats): boolean {
 }
 
 /**
- * Yields stdin, which must be a pipe without a name. Calls `onTaken` once if a loop may miss its bytes.
- *
- * While the pipe `isFed`, this process holds bytes and waits for more. A loop that has started it with `&` goes
- * on reading meanwhile, and may find the end first.
+ * Yields stdin, which must be an anonymous pipe. Calls `onTaken` once if an enclosing loop may miss the bytes. While the
+ * pipe still has a writer (`isFed`), this process holds the bytes and waits for more. A loop that started it with `&`
+ * keeps reading meanwhile, and may reach EOF before the bytes are put back.
  */
 export async function* borrowPipe(isFed: boolean, onTaken: () => void): AsyncGenerator<Uint8Array> {
   let isTold = false;

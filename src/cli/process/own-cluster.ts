@@ -1,5 +1,5 @@
-// Notes that a script which runs as a task has started or joined a cluster. Its later `skein` commands then
-// mean that cluster, and not the one of the task. The note lies in the attempt's folder and ends with it.
+// Records that a script running as a task has started or joined a cluster. Its later `skein` commands then use that
+// cluster instead of the task's. The marker file is in the attempt's folder, and is deleted with it.
 
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-// Finds out whether another process may read stdin after `skein run`, and how to leave it intact for that one.
+// Determines whether another process may read stdin after `skein run`, and how to leave stdin intact for that process.
 
 import { createReadStream, fstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { borrowPipe, isMarked } from "./borrow-pipe.ts";
@@ -25,7 +25,7 @@ export function stdinSource(): StdinSource {
   const isNameless = pipe?.startsWith("pipe:") === true;
   if (isNameless && isMarked(stats)) return { kind: "sent" };
   const parent = String(process.ppid);
-  // A loop passes its stdin on through every process between it and this one. In doubt it is shared.
+  // A loop's stdin is inherited by every process between the loop and this one. If unsure, assume that it is shared.
   const shared = !nameOf(parent).startsWith("sshd") && (linkOf(parent, 0) ?? pipe) === pipe;
   return {
     kind: "data",
@@ -39,7 +39,7 @@ function fileSource(): StdinSource {
   const file = { kind: "data", isSocket: false, shared: true } as const;
   const [, position] = /^pos:\s*(\d+)/m.exec(read("/proc/self/fdinfo/0")) ?? [];
   if (position === undefined) return file;
-  // Reads at given positions do not move the position that the processes share.
+  // Positional reads do not move the file offset that the processes share.
   const options = { fd: 0, start: Number(position), autoClose: false };
   return { ...file, borrow: () => createReadStream("", options) };
 }

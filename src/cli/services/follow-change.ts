@@ -1,4 +1,4 @@
-// Sends a change of a service, shows what it waits for, and says how it ended.
+// Sends a change to a service, shows its progress, and reports the result.
 
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
@@ -27,7 +27,7 @@ export interface Change {
   readonly bundle?: Payloads;
 }
 
-/** A log, as of CI, gets the reason of a wait only if the wait is this long, and then at most this often. */
+/** Without a terminal, as in CI, the reason for a wait is printed after this long, and then at most this often. */
 const noteMs = 5_000;
 
 export function changeOptions(command: Command): Command {
@@ -73,7 +73,7 @@ function sayDetached({ name, version, changed }: ServiceChangedView, cli: Cli): 
   cli.sayNext(text, ["state", `skein why ${name}`], ["output", `skein logs ${name} -f`]);
 }
 
-/** Ctrl-C ends only the wait. To take a deploy back is a decision of its own, because it may be half done. */
+/** Ctrl-C only stops waiting. A rollback must be requested explicitly, because the deploy may be half done. */
 async function waitFor(
   client: Client,
   sent: ServiceChangedView,
@@ -99,7 +99,7 @@ function progressOf(cli: Cli): (service: ServiceChangedView) => void {
     const now = cli.io.now();
     if (cli.canShowProgress) {
       const spent = now - began < 1_000 ? "" : `${duration(now - began)}: `;
-      // The terminal echoes Ctrl-C as "^C", and a line that this made wrap could not be erased.
+      // The terminal echoes Ctrl-C as "^C". If that made the line wrap, it could not be erased.
       return cli.progress(truncate(spent + verdict, cli.err.width - 3, cli.err));
     }
     if (verdict === noted.verdict || now - noted.at < noteMs) return;

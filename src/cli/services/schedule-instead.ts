@@ -1,4 +1,4 @@
-// Explains a name that `skein logs` or `skein why` took for a service, but that belongs to a schedule.
+// Explains the error when `skein logs` or `skein why` looked up a schedule's name as a service.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli, Reader } from "../invocation/cli.ts";

@@ -32,7 +32,7 @@ export async function showServiceLines(
   const began = cli.io.now();
   for (let isFirst = true; ; isFirst = false) {
     for (const { job, number } of shown.filter((one) => !all.has(one.job))) {
-      // A version that comes back by a rollback has old lines, which are not news.
+      // A version that is restored by a rollback has old log lines, which should not be printed as new output.
       const later = isFirst ? {} : { since: began, tail: undefined };
       const label = (task: number) => replicaLabel(number, task);
       const replicas = { title: `${name.service} v${number}`, label, only: name.replica };

@@ -1,4 +1,4 @@
-// Parses what names a service where a job's id may stand: web, web@3 for a version, and web@3/0 for a replica.
+// Parses a service reference given in place of a job id: web, web@3 for a version, and web@3/0 for a replica.
 
 import { InvalidArgumentError } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";

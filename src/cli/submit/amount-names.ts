@@ -14,7 +14,7 @@ const usualNames = {
   memory: /^(?:mem|memory|ram)(?:[-_]mi?b)?$/i,
 };
 
-/** Returns the amount of Skein that other tools call by this name. */
+/** Returns Skein's name for the resource that other tools call by this name. */
 export function meantAmount(name: string): string | undefined {
   const [meant] = Object.entries(usualNames).find(([, names]) => names.test(name)) ?? [];
   return meant === name ? undefined : meant;

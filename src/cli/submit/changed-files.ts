@@ -55,7 +55,7 @@ export class ChangedFiles {
   addUnrecorded(input: string, [start, end]: readonly [number, number]): void {
     for (const one of this.#pathsOf(input, this.#context.env)) {
       const known = this.#timed.get(one.path);
-      // Infinity stands for a file that the tasks may write, and spares reading it again.
+      // Infinity marks a file that the tasks may write, and avoids reading it again.
       if (known?.until === Infinity || (known && known.until <= start)) continue;
       const until = !one.isShared ? end : isScript(one) ? start : Infinity;
       if (!known || until < known.until) this.#timed.set(one.path, { name: one.name, until });

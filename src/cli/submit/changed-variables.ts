@@ -23,7 +23,8 @@ export function changedVariables(env: Labels, earlier: string | undefined): stri
   }
   return [...new Set([...Object.keys(before), ...Object.keys(now)])]
     .filter((name) => before[name] !== now[name] && !Object.hasOwn(env, name))
-    // Many tools add to PATH in each terminal. A script that the command finds there is compared as a file.
+    // PATH is ignored, because many tools extend it per terminal. A script that is found through PATH is compared as a
+    // file.
     .filter((name) => name.toUpperCase() !== "PATH" && !isOfSession(name))
     .map((name) => name.replace(/^BASH_FUNC_(.*)%%$/s, "$1()"));
 }

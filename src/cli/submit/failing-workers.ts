@@ -7,7 +7,7 @@ import { count, listed } from "../../text/format.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
 
-/** Fewer failures often fall to one worker by chance. */
+/** With fewer failures, they often all occur on one worker by chance. */
 const failuresMin = 3;
 const sampleTasks = 1_000;
 const shownMax = 3;

@@ -20,7 +20,7 @@ export async function awaitGang(
   cli: Cli,
   signal: AbortSignal,
 ): Promise<Outcome<CommandResult & LaidOut<StoredPayload>>> {
-  // Inside a task, only the wait for outcomes lends the processor that the gang may need.
+  // Inside a task, only a wait for outcomes lends the task's CPU, which the gang may need.
   const [outcomes, delivered] = await Promise.all([
     allOutcomes(job, signal),
     followGang(client, job.id, cli, signal),

@@ -59,7 +59,7 @@ export async function prepareCluster(cli: Cli, client: Client): Promise<void> {
   await deleteExpired(folder, Date.now(), () => hasOldJob(client)).catch(() => {});
 }
 
-/** The system can only exchange it. */
+/** The umask can only be read by setting it. */
 function currentUmask(): number {
   const umask = process.umask(0o077);
   process.umask(umask);

@@ -1,5 +1,5 @@
-// --here runs a command as the submitter's shell would, on workers that share its disk. It stands for --cwd, for a
-// variable that refers to the saved variables, and for the label of the workers that read them.
+// --here runs a command as the submitter's shell would, on workers that share its disk. It implies --cwd, a variable that
+// refers to the submitter's saved variables, and a required label for the workers that can read them.
 
 import { Option, type Command } from "commander";
 import type { Cli } from "../invocation/cli.ts";

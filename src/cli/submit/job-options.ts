@@ -140,7 +140,7 @@ export function toSubmitOptions(options: JobOptions): SubmitOptions {
   };
 }
 
-/** Commas separate the delays of a list. But "1 hour, 30 minutes", whose units shrink, is one duration. */
+/** Commas separate the delays of a list. But "1 hour, 30 minutes", with decreasing units, is a single duration. */
 function backoffOf(text: string | undefined): string | string[] | undefined {
   if (!text?.includes(",")) return text;
   const parts = text.split(",").map((part) => part.trim());

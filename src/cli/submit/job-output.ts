@@ -115,7 +115,7 @@ export class JobOutput {
     });
   }
 
-  /** Sees each command's outcome as it arrives, which may be long before its turn. */
+  /** Called with each command's outcome as it arrives, which may be long before it is printed. */
   #note(outcome: Outcome<unknown>, address: TaskAddress): void {
     this.#kept.hasFailures ||= outcome.attempt > (outcome.state === "succeeded" ? 1 : 0);
     if (outcome.state !== "succeeded") {
@@ -217,7 +217,7 @@ export class JobOutput {
 
   /** For a map without a success. Returns 126 or 127, like `skein run`, if every task had that code. */
   #exitCode(): number {
-    // The task of a module has always failed with 1, even if it is a command.
+    // For compatibility, a module's task always exits with 1 on failure, even if it is a command.
     if (this.#options.shows === "results") return exitCodes.failed;
     const [only, ...others] = this.#failures;
     const isStart = only === exitCodes.noProgram || only === exitCodes.notExecutable;

@@ -77,14 +77,17 @@ async function sayCpuLimit(map: SubmittedMap, cli: Cli, signal: AbortSignal): Pr
   const { tasks, counts } = await client.job(map.id, { signal });
   if (tasks - (flags.resume ? counts.succeeded : 0) <= permits) return;
   const cpus = offers.reduce((sum, offer) => sum + offer, 0) / 1_000;
-  // Each further worker can waste a part of a permit.
+  // Each additional worker can leave a fraction of one task's CPU unused.
   const share = cpuShare(cpus, flags.jobs + offers.length - 1);
   cli.say(
     `-j ${flags.jobs}: the workers' CPUs allow only ${plural(permits, "task")} at a time. If the tasks mostly wait, use --needs cpu=${share} to run ${count(flags.jobs)}.`,
   );
 }
 
-/** The leader refuses only the same map, and compares only its first inputs. The user may have corrected it since. */
+/**
+ * The leader refuses only an identical map, and compares only the first inputs. The user may have corrected the map
+ * since.
+ */
 async function sayEarlierJob(map: SubmittedMap, cli: Cli, signal: AbortSignal): Promise<void> {
   const {
     skein: { client },

@@ -40,7 +40,7 @@ interface Delivery {
   readonly submit: MapSubmit;
 }
 
-/** It names the place, because an option at the end of the line would be an argument of the command. */
+/** The advice says where to put the option, because at the end of the line it would be an argument of the command. */
 const resumeAdvice =
   "To continue, repeat this command, and begin it with `skein map --resume`. That skips the inputs that have succeeded.";
 
@@ -52,7 +52,7 @@ export class MapRun {
   readonly #feeding = new AbortController();
   /** Aborted by any interruption. */
   readonly #watching = new AbortController();
-  /** Aborted when the cluster has had its time to confirm the cancel. */
+  /** Aborted when the timeout for confirming the cancel expires. */
   readonly #giveUp = new AbortController();
   readonly #shows: Delivery["shows"];
   readonly #out: Delivery["out"];
@@ -215,7 +215,7 @@ export class MapRun {
   async #mentionFilesAfterStop(output: JobOutput): Promise<void> {
     const job = this.#job;
     if (!job || this.#isSkipped || this.#isDetached) return;
-    // Only the cancel makes the running commands leave their files.
+    // Running commands store their files only once they are cancelled.
     await this.#cancelling;
     if (this.#giveUp.signal.aborted) return;
     if (!(await output.recount(job.id))) {

@@ -19,7 +19,7 @@ export interface SubmitFlags extends JobOptions {
   readonly joblog?: string | undefined;
 }
 
-/** A resume must not take the submitter of an open job for dead, so several of these fit into its grace period. */
+/** Several heartbeats fit into the grace period, so that a resume does not consider the submitter of an open job dead. */
 const heartbeatMs = limits.resumeSilenceMs / 5;
 
 export function submitFlags(map: Command): Command {
@@ -95,12 +95,15 @@ export function labelOf(
   return digest([process.cwd(), task.command?.argv[0] ?? task.name]);
 }
 
-/** -j is a concurrency key that no other job has. A job has only one key, so it shares that of --rate or of its task. */
+/**
+ * Implements -j as a concurrency key that is unique to the job. A job has only one key, so if --rate or the task already
+ * defines a key, -j uses that key.
+ */
 function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flags: SubmitFlags) {
   const { jobs: limit, key } = flags;
   const { SKEIN_JOB, SKEIN_TASK } = process.env;
   if (limit === undefined) return {};
-  // A submit that is repeated, with --key or by a task's next attempt, must be the same again.
+  // A submit that is repeated, with --key or by a task's next attempt, must be identical to the first.
   const submit = key ?? (skein.client.hasPass ? `${SKEIN_JOB}/${SKEIN_TASK}` : randomUUID());
   const own = digest([submit, task.name, task.command?.argv]);
   const ofMap = task.policy.concurrency ? {} : { key: mapKey(own) };

@@ -21,7 +21,7 @@ export interface Watched {
   readonly show: Show;
   /** Finds the input of a task that has failed. */
   readonly labelOf: (address: TaskAddress) => Promise<string | undefined>;
-  /** Called whenever some outcomes have had their turn. */
+  /** Called whenever a run of outcomes has been written. */
   readonly onWritten: () => void;
 }
 
@@ -32,7 +32,7 @@ export interface OutcomeCounts {
 }
 
 const flushCharsMin = 16_384;
-/** What a function counts for. The outcomes of a job that has ended arrive much faster than its logs. */
+/** The nominal size of buffered output that is a function. An ended job's outcomes arrive much faster than its logs. */
 const functionChars = 16;
 const drawMs = 100;
 const askMs = 500;

@@ -168,7 +168,10 @@ function asOwnPath(template: string): OwnPath {
   return { template };
 }
 
-/** With --send, lines are names of files. Beside other files of their tasks, they may be mere names, such as a sample's. */
+/**
+ * With --send, input lines are file names. If their tasks have other files, a line may be just a name, such as a
+ * sample's.
+ */
 function linesToSend(
   options: MapFlags,
   inputs: MapInputs,

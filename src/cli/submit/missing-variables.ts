@@ -1,5 +1,5 @@
-// Refuses a command whose line or scripts plainly read a variable that it would lack. `set -u` covers neither a script
-// nor ${DRY_RUN:-0}. This is a text search: it does not follow branches, scopes or imports.
+// Refuses a command whose command line or scripts clearly read a variable that would be unset on the worker. `set -u`
+// covers neither a script nor ${DRY_RUN:-0}. This is a text search: it does not follow branches, scopes or imports.
 
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
@@ -20,7 +20,9 @@ const unneeded =
   /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|TMPDIR|HOSTNAME|(?:OLD)?PWD|SHLVL|_|PS\d|(?:COLOR)?TERM|DISPLAY|COLUMNS|LINES|OMP_NUM_THREADS|\w+_VISIBLE_DEVICES|(?:SKEIN|XDG|LS)_\w+)$/;
 /** Without these, tasks would share a shard or a scratch directory. The exceptions configure Slurm's own commands. */
 const ofOtherTools = /^(?:SLURM_(?!CONF|CLUSTERS|JWT|TIME_FORMAT)|PARALLEL_(?:SEQ|JOBSLOT)$)/;
-/** A default lets a script run outside Slurm. That of an array's variable would still choose the wrong share of the work. */
+/**
+ * A default value lets a script run outside Slurm. But a default for a job array's variable would select the wrong shard.
+ */
 const harmlessDefault = /^\$\{SLURM_(?!ARRAY)\w+:?[-=+]/;
 /** Scripts derive seeds and ports from the ids, so they must be numbers. */
 const replacements: Readonly<Record<string, string>> = {

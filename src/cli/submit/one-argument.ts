@@ -1,12 +1,12 @@
-// Recognizes a line for a shell that was passed as the name of a program, as crontab and GNU parallel would take it.
+// Detects a shell command line that was passed as a single argument, as crontab and GNU parallel would accept it.
 
 import { existsSync } from "node:fs";
 import { shellWord } from "../../text/shell/command-line.ts";
 import { usageError } from "../text/errors.ts";
 
 /**
- * Refuses a command of one argument that has the operators or options of a line. Spaces alone may be part of a path on a
- * worker, so for those it returns a warning.
+ * Refuses a single-argument command that contains shell operators or options. Spaces alone may be part of a path on a
+ * worker, so for those it only returns a warning.
  *
  * @param spelling returns the right way to write the quoted line
  */

@@ -109,7 +109,7 @@ async function submitOnce(
   return job.skipped ? job : await awaitCopy(cli, client, job, settings.signal);
 }
 
-/** The leader holds each close until the copy is done, or for a few seconds. */
+/** The leader long-polls each close request until the copy is done, or for a few seconds. */
 async function awaitCopy(cli: Cli, client: Client, submitted: JobView, signal: AbortSignal) {
   let job = submitted;
   if (job.open) cli.say(`Copying the earlier results into job ${shortId(job.id)}.`);

@@ -25,7 +25,7 @@ export function variablesFolder(env: Environment): string {
   return join(stateHome(env), variablesFolderName);
 }
 
-/** Returns a function whose hashes allow no guessing of the text, except to the folder's owner. */
+/** Returns a keyed hash function. Only the folder's owner has the key, so nobody else can guess a text from its hash. */
 export function keyedHash(folder: string): (text: string) => string {
   const file = join(folder, "key");
   makePrivateDir(folder);
@@ -59,7 +59,7 @@ export function saveVariables(folder: string, saving: Saving): string {
   return reference;
 }
 
-/** Looks at most once a day. `mayBeNeeded` is called only if a file has expired, and postpones the deletion. */
+/** Checks at most once a day. `mayBeNeeded` is called only if a file has expired, and can postpone the deletion. */
 export async function deleteExpired(
   folder: string,
   now: number,

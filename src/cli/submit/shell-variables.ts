@@ -1,4 +1,5 @@
-// Selects the submitter's variables that --here gives to a command, and tells those of the work from those of a login.
+// Selects the submitter's variables that --here passes to a command, and distinguishes those that affect the work from
+// those that describe the login session.
 
 import { canonicalPath } from "../../locations/project-data.ts";
 import { variableKey } from "../../lib/platform/variables.ts";
@@ -40,7 +41,7 @@ export function shellVariables(env: Environment, cwd: string): Record<string, st
   const entries = Object.entries<string | undefined>(all).flatMap(([name, value]) => {
     if (value === undefined || withheld.test(variableKey(name)) || isOfAttempt(name, env))
       return [];
-    // Node has replaced the bytes already, and could not give them to a process.
+    // Node has already replaced the invalid UTF-8, and could not pass the original bytes to a process.
     if (value.includes("\uFFFD")) {
       throw usageError(
         `--here cannot pass the variable ${name}, because its value is not UTF-8.`,

@@ -1,5 +1,5 @@
-// Tells the user of a failed command that it could not see the local files that it names. Whoever comes from a
-// shell, xargs or GNU parallel expects a command to run in the current folder.
+// Explains that a failed command could not see the local files that it names. Users of a shell, xargs or GNU parallel
+// expect a command to run in the current directory.
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, normalize, resolve } from "node:path";
@@ -97,7 +97,7 @@ function unsentAdvice(argv: readonly string[], flags: FileFlags, failed: FailedI
   if (paths.length === 0) return undefined;
   const what = listed(paths.map(shellWord), shownMax);
   const templates = new Set(own.flatMap(({ template }) => (template === "{}" ? [] : [template])));
-  // --in puts a path under its last part, which fits only the entries of this folder.
+  // --in sends a path under its base name, which only matches the command's path for direct entries of this folder.
   const fitting =
     flags.dir !== undefined || shared.some((path) => path.includes("..")) ? [] : shared;
   const options = [...templates, ...fitting.slice(0, shownMax)].map(

@@ -9,7 +9,7 @@ export interface Unit {
   readonly user: string;
   readonly program: string;
   readonly args: readonly string[];
-  /** The options that the command remembers from an earlier start. Those in `args` go first. */
+  /** The options that the command remembers from an earlier start. Those in `args` take precedence. */
   readonly remembered: readonly string[];
   readonly dataDir: string;
   readonly env: Readonly<Record<string, string>>;

@@ -13,9 +13,9 @@ const progressBytesMax = 1_024;
 export class BuildOutput {
   readonly #cli: Cli;
   readonly #write: (record: LogRecord) => Promise<void>;
-  /** The output of the current build. The limit of a log bounds it. */
+  /** The buffered output of the current build. It is bounded by the log size limit. */
   #held: Uint8Array[] | undefined;
-  /** The task itself has begun to print, so nothing that follows is a mark. */
+  /** The task itself has begun to print, so no later output is treated as a build marker. */
   #isOver = false;
 
   constructor(cli: Cli, write: (record: LogRecord) => Promise<void>) {
@@ -26,7 +26,7 @@ export class BuildOutput {
   async push(record: LogRecord & { readonly missing?: boolean }): Promise<void> {
     if (this.#isOver) return this.#write(record);
     const { stream, bytes, missing } = record;
-    // A build prints only to stderr. And after a gap, the mark of its end may never come.
+    // A build prints only to stderr. After a gap in the log, its end marker may never arrive.
     if (stream === "stderr" && !missing) {
       if (hasMark(bytes, buildMarks.begin)) return this.#begin(bytes);
       if (this.#held && hasMark(bytes, buildMarks.end)) return this.#discard();

@@ -38,7 +38,7 @@ export function whyIncomplete(outcome: Outcome<unknown>, delivered: Delivered): 
   const size = result.stdoutBytes ?? wholeStdoutOf(result)?.length;
   if (size !== undefined && delivered.stdout >= size) return undefined;
   const bytes = delivered.stdout + delivered.stderr;
-  // Only the worker's note about a cut takes a log past its limit.
+  // A log exceeds its limit only by the worker's truncation notice.
   if (bytes > limits.logBytesMax)
     return `an attempt's log is limited to ${sizeText(limits.logBytesMax)}. ${useFile}`;
   if (bytes < (outcome.logBytes ?? 0)) return `part of its log is lost or has expired. ${runAgain}`;

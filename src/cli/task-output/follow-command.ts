@@ -13,7 +13,7 @@ import { followAttemptBriefly, startedAttempts, writeRecord } from "./follow-tas
 import type { TaskAddress } from "./follow-task.ts";
 import { OneStdout } from "./one-stdout.ts";
 
-/** A short command needs no explanation, but whoever watches a long one through `tee` would think that it hangs. */
+/** After this long, a notice explains that stdout is buffered. A user watching through `tee` would think that it hangs. */
 const heldNoticeMs = 5_000;
 const heldBack =
   "Stdout is held back until the command ends, because a failure would be retried. To stream every attempt, add 2>&1.";
@@ -59,7 +59,7 @@ export class CommandFollower {
     // An earlier attempt may have succeeded late (K5).
     if (this.#last && this.#last.attempt !== outcome.attempt && outcome.attempt > 0)
       await this.#read(outcome.attempt, false, signal, async () => {});
-    // If the log had less than the result, the result continues it as another attempt would.
+    // If the result has more stdout than the log, the rest is written from the result, as if by another attempt.
     const whole = wholeStdoutOf(outcome.value);
     if (whole && whole.length > (this.#last?.stdout ?? 0)) {
       this.#stdout.beginAttempt({ mayBeRetried: false });

@@ -76,7 +76,7 @@ async function followMember(
   return delivered;
 }
 
-/** Names the member that ended a round. Without a charged one, its neighbours' failures are only effects. */
+/** Names the member that ended a round. If no member was charged, the other members' failures are only side effects. */
 async function restartText(
   client: Client,
   ranks: readonly TaskAddress[],
@@ -96,7 +96,7 @@ async function restartText(
   return `${starts}, because rank ${cause.task} on ${cause.worker} ended: ${why ?? cause.reason}`;
 }
 
-/** The ends that are nobody's fault, and their texts. */
+/** The end reasons that are not charged to a member, with their messages. */
 const setbacks = new Map(
   Object.values(endReasons)
     .filter(({ state, retry, charged }) => state === "failed" && retry && !charged)

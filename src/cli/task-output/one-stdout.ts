@@ -1,7 +1,8 @@
 // Writes the stdout of one attempt to a file or a pipe, however many attempts a command takes.
 //
-// What has been written cannot be taken back. So an attempt that may be retried is held back until the task ends. Any
-// other attempt is streamed, although a lost worker can still repeat it. The next one must then begin with the same bytes.
+// Written output cannot be retracted. So the output of an attempt that may be retried is buffered until the task ends.
+// Any other attempt is streamed, although a worker loss can still repeat it. The next attempt must then begin with the
+// same bytes.
 
 import { createHash } from "node:crypto";
 
@@ -12,7 +13,7 @@ export class OneStdout {
   /** The current attempt's version of the bytes that have been written. */
   #repeated = createHash("sha256");
   #repeatedBytes = 0;
-  /** The limit of a log bounds it. */
+  /** The buffered output. It is bounded by the log size limit. */
   #held: Uint8Array[] | undefined;
 
   constructor(write: (bytes: Uint8Array) => Promise<void>) {

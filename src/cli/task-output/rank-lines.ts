@@ -1,4 +1,5 @@
-// Cuts one stream of a gang's member into lines that begin with its rank, so that members do not mix in a line.
+// Splits one stream of a gang member into lines prefixed with its rank, so that members' output never mixes within a
+// line.
 
 const newline = 0x0a;
 const carriageReturn = 0x0d;

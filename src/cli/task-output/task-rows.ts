@@ -43,7 +43,7 @@ function wholeJson(start: string | undefined): string | undefined {
   return start !== undefined && start.length < previewCharsMax - 1 ? start : undefined;
 }
 
-/** For messages about a task, which are worth printing without it. */
+/** Fetches a task's label for a message. The label is optional, so the message is printed even if this fails. */
 export async function fetchLabel(
   client: Client,
   { job, task }: TaskAddress,

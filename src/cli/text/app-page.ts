@@ -54,7 +54,7 @@ export function appPage(view: AppActivityView, style: Style, now: number): strin
   return parts.filter((part) => part !== "").join("\n");
 }
 
-/** Leads to the failures of the worst task, if it has any. */
+/** Suggests a command that shows the failures of the worst task, if it has any. */
 export function stepsAfter({ items: [worst] }: AppActivityView): Suggestion[] {
   if (!worst) return [];
   const { retrying } = worst.unfinished;

@@ -18,7 +18,7 @@ import { shownState } from "../../display/shown-states.ts";
 /** With less room than this beside the other columns, the details get a line of their own. */
 const detailsMin = 48;
 
-/** In a terminal, what does not fit stands below its job. A pipe gets one line for each job. */
+/** In a terminal, details that do not fit are printed below their job. A pipe gets one line per job. */
 export function jobTable(jobs: readonly JobView[], style: Style, now: number): string {
   const main = mainColumns(jobs, style, now);
   const used = isUsedIn(jobs);
@@ -87,7 +87,7 @@ function detailColumns(now: number): Column<JobView>[] {
   ];
 }
 
-/** A job that has not ended may still get over its error. */
+/** An unfinished job may still recover from its error. */
 function paintedError(job: JobView, style: Style): string {
   const text = errorOf(job);
   if (text === undefined) return "";

@@ -117,7 +117,7 @@ export function widthOf(text: string): number {
 // oxlint-disable-next-line no-control-regex
 const ownColours = /(\u001b\[(?:1|2|22|3[12369])m)/;
 
-/** Writes out every control character but the colors of `style` and those in `kept`. */
+/** Escapes every control character, except the colors of `style` and the characters in `kept`. */
 export function ownText(text: string, style: Style, kept = ""): string {
   const parts = style.colours ? text.split(ownColours) : [text];
   return parts.map((part, i) => (i % 2 === 1 ? part : visibleText(part, kept))).join("");

@@ -23,7 +23,7 @@ const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load
 /** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
 export function describeTaskError(raw: TaskError | undefined, reason: string | null): string {
   if (raw === undefined) return reason ?? "unknown reason";
-  // An outcome comes in a stream, which is not made safe as responses are.
+  // Outcomes arrive in a stream, which is not sanitized as other responses are.
   const error = visibleView(raw);
   const own = reason === null || plainReasons.has(reason);
   const named = error.name !== "Error" && reason !== "load_error";

@@ -46,7 +46,7 @@ export class TerminalText {
     return Uint8Array.from(out);
   }
 
-  /** Returns the bytes that end the colors which the output has left on, if there are any. */
+  /** Returns the bytes that reset any colors that the output has left active. */
   endColours(): Uint8Array {
     const bytes = Uint8Array.from(this.#isColoured ? reset : []);
     this.#isColoured = false;
@@ -135,7 +135,7 @@ export class TerminalText {
   }
 }
 
-/** Splits a color sequence into its codes. A code for 256 or more colors has numbers of its own behind it. */
+/** Splits a color sequence into its codes. A code for 256 or more colors is followed by its own parameters. */
 function wantedCodes(params: string): string[] {
   const codes = `${params};`.match(/(?:0*[345]8;0*(?:5;\d*|2;\d*;\d*;\d*)|[\d:]*);/g) ?? [];
   return codes.map((code) => code.slice(0, -1)).filter((code) => !unwanted.test(code));

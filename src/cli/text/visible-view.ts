@@ -1,5 +1,5 @@
-// Makes all text in the masters' responses safe to show, before a command sees it. Later, a line end or a color
-// in a label could not be told from Skein's own. With --json, and in a task's input and result, text stays exact.
+// Sanitizes all text in the masters' responses before a command sees it. After formatting, a newline or a color in a
+// label could not be distinguished from Skein's own. With --json, and in a task's input and result, text is unchanged.
 
 import type { Transport } from "../../client/index.ts";
 import {
@@ -13,7 +13,7 @@ import {
 const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
 /** These are shown as JSON, or saved. `shownCommand` escapes `argv`, and needs its line ends. */
 const exactFields = new Set(["input", "result", "value", "payloads", "argv"]);
-/** The keys of these are users' words too, so a label named "input" is not exact. */
+/** The keys of these objects are user-defined too, so a label named "input" must not be treated as an exact field. */
 const labelFields = new Set(["labels", "required", "preferred"]);
 
 export function showingSafely(transport: Transport): Transport {

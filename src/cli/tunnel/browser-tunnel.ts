@@ -3,7 +3,7 @@
 // - The browser's session stays in this process, and the page gets a random key in its place. So the session ends
 //   with the process, even if that is killed, and whoever binds the port next receives nothing of value.
 // - The tunnel has no token, so it opens nothing to other users of this machine.
-// - When another master leads, all requests are cut. The page repeats them by itself.
+// - When the leader changes, all open requests are aborted. The page retries them automatically.
 // - A request waits for a master that answers, so a reload during a failover shows no error page.
 
 import { randomBytes } from "node:crypto";
@@ -41,7 +41,7 @@ export async function openBrowserTunnel(options: TunnelOptions): Promise<Tunnel>
     await pipeline(answer.body.stream(), response);
   };
   const server = createServer((request, response) => {
-    // The page takes a cut connection for an outage, and retries.
+    // The page treats a closed connection as an outage, and retries.
     forward(request, response).catch(() => response.destroy());
   });
   const tunnel = await listenAsTunnel(server, options);

@@ -1,4 +1,4 @@
-// Decides where a browser enters the cluster, and opens a tunnel if it needs one.
+// Chooses the address at which a browser connects to the cluster, and opens a tunnel if necessary.
 //
 // - A browser does not trust the cluster's own certificate. So it gets a tunnel to masters elsewhere, and also
 //   on a master's own machine if it may have to fail over to another master.
@@ -82,7 +82,7 @@ async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise
   });
   const stop = sharedController();
   await leader.poll(stop.signal);
-  // Only the master that made a code knows it.
+  // A login code is known only to the master that created it.
   const { code, expires } = await at(leader.address).loginCode();
   const tunnel = await openBrowserTunnel({ port, dialer, leader, connectionsMax }).catch(
     withSkeinCode,

@@ -1,7 +1,7 @@
 // Tracks which master the tunnel leads to. A host that loses power closes no connection, so this
 // asks `GET /leaderz` every second, which needs no token.
 //
-// - The watch leaves a master only for one that answers. A slow network therefore cuts nothing.
+// - The watch switches only to a master that responds, so a slow network does not abort any request.
 // - While no master leads, any master that answers will do, because it can show what is wrong.
 
 import { setMaxListeners } from "node:events";
@@ -112,7 +112,7 @@ export class LeaderWatch {
     try {
       const request = { origin, method: "GET", path: "/leaderz", signal: own.signal };
       const response = await requestOnce(this.#options.dialer, request);
-      // A probe has no Skein-Index, so only its word tells it from a router's page (I22).
+      // A probe's response has no Skein-Index header, so only its body distinguishes it from a router's page (I22).
       const text = await response.body.excerpt(errorCharsMax);
       if (text === "leader\n") return "leads";
       return text === "standby\n" || isFromMaster(headOf(response), text) ? "stands by" : "silent";

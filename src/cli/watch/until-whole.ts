@@ -1,7 +1,7 @@
 // `skein status --wait`: waits until a master leads, all other masters keep up, and enough workers are active.
 //
-// One good answer proves nothing, because the leader needs up to 3 s to notice that a process is gone (X28).
-// So a master or a worker counts only when the same process has been present for longer than that, in one term.
+// One healthy response proves nothing, because the leader needs up to 3 s to notice that a process is gone (X28). So a
+// master or a worker counts only when the same process has been present for longer than that, in one term.
 
 import type { Client, MastersView, WorkerView } from "../../client/index.ts";
 import { delay, linkAbortController } from "../../lib/abort.ts";
@@ -68,7 +68,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
     }
     if (roll.isWhole) return cli.progress("");
     const missing = roll.missing.join(" ");
-    // If nothing is missing, the few seconds of making sure may pass the timeout.
+    // If nothing is missing, the few seconds of confirmation may run past the timeout.
     if (performance.now() >= end + (missing === "" ? answerMs : 0)) {
       const what = missing || "Masters or workers keep restarting.";
       throw new SkeinError(

@@ -1,4 +1,4 @@
-// skein invite [NAME]: prints the lines with which a machine or a person joins.
+// skein invite [NAME]: prints the commands with which a machine or a person joins.
 
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../connection/connection.ts";

@@ -65,7 +65,7 @@ export function masterOptions(join: Command): Command {
   return storeOptions(spaceOptions(listening));
 }
 
-/** A worker would otherwise ignore these options without a word. */
+/** A worker would otherwise ignore these options silently. */
 export function refuseMasterOptions(command: Command): void {
   const given = masterFlags
     .filter((name) => name !== "port" && name !== "advertise")
@@ -96,7 +96,7 @@ export async function storeMaster(answer: JoinedView, offer: Offer): Promise<Joi
 export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void> {
   const { dataDir, joined, url, command } = join;
   const { id = joined.id, json = false, exitWithStdin = false } = command.opts();
-  // Two machines may get one name before either runs. The second is then refused, and needs another.
+  // Two machines may be given the same name before either starts. The second is then refused, and needs a new name.
   if (id !== joined.id && joined.payloadsLacking !== undefined) {
     throw usageError(`This machine has joined as master ${joined.id}.`, "Omit --id.");
   }
@@ -104,7 +104,7 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const words = wordsExcept(command, [...masterFlags, ...processFlags]);
   const workerWords = chooseWords(words, joined.workerWords, (text) => cli.say(text));
   const masters = [...new Set([url ?? [], joined.masters].flat())];
-  // The master remembers the sizes. A second copy could undo a later `skein master --history`.
+  // The master persists the sizes itself. Storing them here too could override a later `skein master --history`.
   const { history: _, archive: __, databaseMax: ___, ...remembered } = flags;
   writeJoinedMaster(dataDir, { ...joined, id, masters, flags: remembered, workerWords });
   checkCertificates(dataDir);

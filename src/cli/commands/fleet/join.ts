@@ -119,7 +119,7 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   await (joined.role === "worker" ? work(joined, command, cli) : welcome(joined, options, cli));
 }
 
-/** An old line, such as one in a unit file, must still work after the cluster has moved away from its address. */
+/** An old join command, as in a unit file, must still work after the cluster has moved to another address. */
 function repeated(before: Joined, url: string, cli: Cli): Promise<Joined[]> {
   return moveTo(url, [before], cli).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.kind.exit !== exitCodes.unreachable) throw error;

@@ -80,7 +80,7 @@ export function defineJournal(journal: Command, cli: Cli): void {
     "with sqlite or --database: move even if stored values are missing on this machine",
   );
   showOptions(move).action((given: string | undefined, typed: MoveFlags) => {
-    // The variables of the new cluster may be set already, and they do not select a directory.
+    // The environment may already point to the new cluster, and those variables must not affect the choice of directory.
     const flags = inProject(typed, { SKEIN_DATA: cli.io.env["SKEIN_DATA"] });
     if (flags.database !== undefined) {
       if (given === undefined)

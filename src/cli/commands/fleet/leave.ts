@@ -1,4 +1,4 @@
-// skein leave: drains this machine's worker, ends its token, and deletes the token here. The file is deleted
+// skein leave: drains this machine's worker, revokes its token, and deletes the local token file. The file is deleted
 // last, so an interrupted command can be run again.
 
 import { rmSync } from "node:fs";

@@ -93,7 +93,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
       remembered: name === "join" ? rememberedWords(dataDir, cli.io.env) : [],
       dataDir,
       env: environmentOf(name, cli),
-      // A worker would hand this right on to its tasks.
+      // Only a gateway gets this capability, because a worker's tasks would inherit it.
       bindsLowPort: name === "gateway" && (flags.port || Infinity) < 1_024,
       memoryMax: ceilings.memoryMax ?? ceiling,
       tasksMax: ceilings.tasksMax?.toString() ?? ceiling,
@@ -125,7 +125,7 @@ async function checkFlags(name: Service, flags: Flags, cli: Cli): Promise<void> 
   if (name === "worker") return checkWorkerAddress(flags);
   checkSharedFlags(flags, flags.masters ?? 1);
   const { planListening } = await import("../../../lib/port/listen-options.ts");
-  // A machine that has joined as a master listens without being told.
+  // A machine that has joined as a master listens even without --listen.
   const listen = flags.listen ?? name === "join";
   await planListening({ ...flags, ...files, listen }, silentLog).catch(withSkeinCode);
 }

@@ -43,7 +43,7 @@ export function defineSet(set: Command, cli: Cli): void {
     const { task } = options;
     const url = hidden(cli, "--webhook", options.webhook, options.webhookEnv);
     const secret = hidden(cli, "--secret", options.secret, options.secretEnv);
-    // This comes before the connection: a webhook in --url would be taken for a master, and get the token.
+    // Check this before connecting. A webhook URL in --url would be mistaken for a master, and would receive the token.
     if ((task === undefined) === (url === undefined)) {
       const hint = "Specify --task NAME or --webhook URL. --url is the address of a master.";
       throw usageError("A hook needs either a task or a webhook.", hint);

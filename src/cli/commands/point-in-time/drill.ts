@@ -1,4 +1,4 @@
-// skein drill: lets the cluster survive a failure, and compares the times with what Skein promises.
+// skein drill: injects a failure into the cluster, and compares the recovery times with those that Skein promises.
 
 import { Option, type Command } from "commander";
 import { linkAbortController } from "../../../lib/abort.ts";

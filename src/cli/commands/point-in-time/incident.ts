@@ -21,7 +21,7 @@ interface IncidentOptions extends ClusterOptions {
 
 type Finding = ReportView["findings"][number];
 
-/** The columns that the names of a report's fields take. */
+/** The width of the column of field names in a report. */
 const namesWidth = "Evidence  ".length;
 
 export function defineIncident(incident: Command, cli: Cli): void {
@@ -176,7 +176,7 @@ function whenText(
     : span;
 }
 
-/** A report is passed on, so it says which day and which zone its times mean. */
+/** A report gets shared, so it states the date and the time zone of its times. */
 function dateText(date: Date): string {
   const day = date.toLocaleDateString("en-GB", { dateStyle: "long" });
   const zone = date.toTimeString().replace(/^.* GMT([+-]\d\d)(\d\d).*$/, "UTC$1:$2");

@@ -59,7 +59,7 @@ It runs a command (like \`skein run\`), a TypeScript task, or an app's task
 (--task). A command can read its scheduled time from $SKEIN_SCHEDULED.
 A paused schedule stays paused.`;
 
-/** These options are about one submit, or mean more for a schedule. */
+/** These options apply only to a single submit, or have another meaning for a schedule. */
 const notOfSchedules = ["--key", "--after", "--after-end", "--overlap"];
 
 export function defineSet(set: Command, cli: Cli): void {

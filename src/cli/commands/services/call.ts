@@ -100,7 +100,7 @@ async function printResult(
   else cli.print(`${plain}\n`);
 }
 
-/** People call a service without a path, or by its name instead of a function's. */
+/** Explains two common mistakes: calling a service without a path, and giving its name instead of a function's. */
 async function explained(error: unknown, name: string, client: Client): Promise<unknown> {
   if (!(error instanceof SkeinError) || error.code !== "unknown_service") return error;
   // Without a master's answer, the gateway's error is good enough.

@@ -104,7 +104,7 @@ Nothing is built or uploaded. The version is restored with its files and setting
   changeOptions(dryRunOption(rollback)).action(
     async (name: string, options: DryRunOptions & { readonly to?: number }) => {
       const client = await cli.client(options);
-      // The request names the version, so sending it twice does not go back twice.
+      // The request names the target version, so that a repeated request does not roll back twice.
       const service = await client.service(name, { signal: cli.io.signal, strong: true });
       const version = options.to ?? service.rollbackTo ?? refuseRollback(service);
       if (!options.dryRun) return followChange(client, { name, change: { version } }, options, cli);
@@ -159,7 +159,7 @@ function defineRemove(remove: Command, cli: Cli): void {
   );
 }
 
-/** It only reads, because a second removal could hit a new service of the same name. */
+/** Only reads, because repeating the removal could delete a new service of the same name. */
 async function isGone(client: Client, name: string, signal: AbortSignal): Promise<boolean> {
   await delay(pollMs / 4, signal);
   const { items } = await client.services({ signal });
