@@ -1,5 +1,6 @@
-// Most jobs have no dependents, no deaths and no payload but their bundle. They share one collection of each
-// sort until their first write, because an empty set alone takes more memory than a small job's input (A8).
+// Copy-on-write empty collections. Most jobs have no dependents, no worker deaths and no payload except their bundle.
+// They share one empty collection of each type until their first write, because even an empty set takes more memory
+// than a small job's input (A8).
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { Job } from "./state.ts";

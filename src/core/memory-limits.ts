@@ -43,7 +43,10 @@ export function checkMemory(
   return refuse("overloaded", message, { hint: adviceOn(state, use), retryAfter: 5 });
 }
 
-/** The task is not told to try again, because the queued work that takes the room may wait for it. */
+/**
+ * The refusal does not ask the task to retry, because the queued work that fills the memory may be waiting for that
+ * task.
+ */
 export function checkMemoryOfTask(
   { state, memory }: Sized,
   what: string,
@@ -67,7 +70,10 @@ export function checkJobFits({ state, memory }: Sized, tasks: number): Refusal |
 // A small job takes three times the memory once it has started, unless it is suspended. So a backlog that fits would
 // outgrow the memory if all of its jobs failed and backed off, or if all of its flows woke up before any could run.
 
-/** Whether jobs must wait with their first attempt. This ends with the backoffs of the others, or when the hook catches up. */
+/**
+ * Whether first attempts are postponed. This ends when the backoffs of other jobs end, or when the lagging hook catches
+ * up.
+ */
 export function holdsStarts(sized: Sized): boolean {
   if (sized.state.hooks.size > 0 && laggingHook(sized) !== undefined) return true;
   return isCrowdedBy(sized, taskState.backoff);
@@ -82,7 +88,7 @@ export function laggingHook({ state, memory }: Sized): string | undefined {
   return undefined;
 }
 
-/** A hook may be the alarm about the failures. */
+/** The jobs of hooks are exempt, because a hook may be what reports the failures. */
 export function isFirstStart({ tasks, spec }: Job): boolean {
   return tasks.run === null && spec.hook === undefined;
 }
@@ -95,7 +101,7 @@ export function holdsFlowStarts(sized: Sized): boolean {
   return flowStartsLeft(sized) <= 0;
 }
 
-/** What a flow takes once it has started, and again for a child. */
+/** The memory that a flow's job takes once it has started. Each child takes the same amount again. */
 const bytesPerStartedJob = bytesPerJob + bytesPerRun;
 
 /** How many more jobs may be assigned before `holdsFlowStarts`. Those on workers have yet to create their children. */
@@ -113,7 +119,7 @@ export function flowStartsLeft({ state, memory }: Sized): number {
   return Math.ceil(room / (2 * bytesPerStartedJob));
 }
 
-/** Whether `holdsFlowStarts` applies to the job. It spares those for which a suspended job may be waiting. */
+/** Whether `holdsFlowStarts` applies to the job. Jobs that a suspended job may be waiting for are exempt. */
 export function isHeldFlow({ state, memory }: Sized, job: Job): boolean {
   const { kind, spec } = job;
   if (!isFirstStart(job) || (spec.childOf ?? spec.undoOf)) return false;
@@ -139,7 +145,7 @@ function isCrowdedByParked({ state, memory }: Sized): boolean {
 function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {
   const use = memoryUse(state, memory);
   if (shareOf(use) <= limits.throttleShare) return false;
-  // Fewer jobs than this are not the cause, and work must continue whatever else is.
+  // If there are fewer such jobs than this, something else is filling the memory, and work must continue.
   let left = use.bytesMax / 10 / bytesPerRun;
   if (state.underway.size < left) return false;
   for (const { tasks } of state.underway) {

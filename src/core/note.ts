@@ -85,7 +85,7 @@ export interface ServiceNote {
   /** The record after the change. */
   readonly record: ServiceRecord;
   readonly change: ServiceChange;
-  /** Whether the cluster keeps an audit, so that the sentence says who asked. */
+  /** Whether the cluster keeps an audit. If so, the timeline's message names the requester. */
   readonly audited: boolean;
 }
 

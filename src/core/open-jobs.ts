@@ -70,8 +70,9 @@ export function keyChanged(state: State, key: string): void {
 }
 
 /**
- * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a commit loss holds
- * back. The latter still needs a wait queue, because the tickets of tenants depend on the wait queues, and must not depend on a commit loss.
+ * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job may queue behind a job
+ * that a commit loss holds back. A held-back job still needs a wait queue, because tenants' tickets are derived from
+ * the wait queues and must not depend on a commit loss.
  */
 function waitQueueName(state: State, job: ScannedJob): KeyWaitQueue["name"] {
   if (blockingLoss(state, job)) return "lost";

@@ -42,11 +42,11 @@ export interface State {
   /** Cluster time in ms (T1). `wall` is the matching wall-clock time. */
   time: number;
   wall: number;
-  /** Waits that begin before this cluster time do not go by the wall clock, because it was set back. */
+  /** Waits that begin before this cluster time ignore the wall clock, because that clock was set back. */
   wallDoubtedUntil: number;
   featureLevel: number;
   leader: Leader | null;
-  /** The latest elections, in order. They tell forks of a journal apart (see elections.ts). */
+  /** The latest elections, in order. They distinguish the forks of a journal (see elections.ts). */
   readonly elections: Election[];
   readonly masters: Map<string, MasterRecord>;
   /** Tokens and invitations by the hash of their secret, oldest first. It includes those that have ended. */
@@ -56,7 +56,7 @@ export interface State {
   pin: string | null;
   /** Where the journal has moved to, and the index of the batch that says so. */
   moved: { readonly cluster: string; readonly prefix: string; readonly index: number } | null;
-  /** The storage that the journal was last known to be complete in. Null below level 12. */
+  /** The identity of the storage that was last known to hold the complete journal. Null below level 12. */
   storage: StorageIdentity | null;
 
   readonly kinds: Kinds;
@@ -161,7 +161,7 @@ export interface State {
   readonly passedOver: Set<string>;
   /** Derived: see workers/suspects.ts. */
   readonly isolation: {
-    /** Among these tasks are all unfinished suspects of ordinary workers. */
+    /** A superset of the unfinished tasks that are suspected of killing ordinary workers. */
     readonly suspects: Map<JobNumber, Set<number>>;
     /** The workers that the last placement kept for suspects. */
     readonly closed: Set<WorkerNumber>;
@@ -294,7 +294,7 @@ export interface Kind {
   readonly phases: number[];
   /** Derived: the tallies of its queue and, if its jobs are named, of its task. */
   readonly tallies: readonly Tally[];
-  /** That of all kinds. */
+  /** The same object as `Kinds.watched`, shared by all kinds. */
   readonly watched: WatchedJobs;
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
   runMicros: number;
@@ -326,7 +326,7 @@ export interface Kinds {
   readonly watched: WatchedJobs;
 }
 
-/** Tells a master which jobs of some tenants have changed their phases. No decision or digest reads it. */
+/** Reports to a master which jobs of the watched tenants have changed phase. No decision or digest reads it. */
 export interface WatchedJobs {
   readonly tenants: Set<string>;
   /** The master empties it after each batch. */
@@ -342,7 +342,7 @@ export interface Job {
   readonly spec: JobSettings;
   /** JSON. Read it with `labelsOf`. */
   readonly labels: string;
-  /** From its creation to the time that it was given last. */
+  /** The time from its creation until the start time that was set most recently. */
   delayMs: number;
   /** Empty unless the job was enqueued. */
   readonly callerId: string;
@@ -358,7 +358,7 @@ export interface Job {
   overtakenBy?: string;
   /** For an unfinished undo: the cluster time of its first failure since it last made progress (Q20). */
   failingSince?: number;
-  /** Its turn with its ordered key has begun, and it is not settled yet (F13). */
+  /** It holds its ordered key, and is not settled yet (F13). */
   holdsKey?: true | undefined;
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
@@ -367,7 +367,7 @@ export interface Job {
   readonly parentKey: string;
   /** Derived: while its ready tasks are in a class of their own, that class's key (see classes.ts). */
   apartKey: string | null;
-  /** Its turn among tenants, or 0 (see tenants.ts). */
+  /** Its position in the round-robin of tenants, or 0 (see tenants.ts). */
   ticket: number;
   /** Amounts as sorted pairs, ready for arithmetic. */
   readonly amounts: readonly Amount[];
@@ -422,7 +422,7 @@ export interface Job {
   retries?: JobRetries | undefined;
   /** Set while one of its tasks is parked or on trial. */
   parking?: Parking | undefined;
-  /** By task. Absent until an attempt was told to retry later. */
+  /** By task. Absent until an attempt has requested a later retry with `ctx.retryAfter`. */
   laterRetries?: Map<number, LaterRetries>;
   /** The tasks that wait for more memory. With `halts`, no other task starts either (see memory/raise.ts). */
   outgrown?: { readonly tasks: Set<number>; halts: boolean };
@@ -510,7 +510,7 @@ export interface Suspect {
 /** A suspect, and the number of losses that counted against it until then. */
 export type SharedLoss = readonly [job: number, task: number, lossesBefore: number];
 
-/** How often a task has been retried uncharged because it was told so, and the attempt that was told last. */
+/** How often a task has been retried uncharged because of `ctx.retryAfter`, and the last attempt that requested it. */
 export interface LaterRetries {
   readonly count: number;
   readonly attempt: number;
@@ -519,7 +519,7 @@ export interface LaterRetries {
 export interface KeyPause {
   /** In cluster time. */
   readonly until: number;
-  /** The id of the job that was told to retry later. */
+  /** The id of the job whose `ctx.retryAfter` caused the pause. */
   readonly by: string;
 }
 
@@ -591,7 +591,7 @@ export interface TaskClass extends WaitQueue {
   readonly priority: number;
   /** 0 unless its jobs are children. */
   readonly depth: number;
-  /** A task above its tasks keeps something, so no reservation holds them back (F8). */
+  /** An ancestor of its tasks holds resources while it waits, so no reservation may block them (F8). */
   readonly belowKeeper: boolean;
   /** The needs as text. It is equal for classes that differ only in queue and priority. */
   readonly shape: string;
@@ -698,7 +698,7 @@ export interface KeyUse {
   limit: number;
   active: number;
   jobs: number;
-  /** The key's holder has started, so all active attempts run in its turn (F14). */
+  /** The key's holder has started, so all active attempts of the key run under that holder (F14). */
   isExclusive?: true;
   /** From feature level 12 on. They determine `limit` (see rates/key-limits.ts). */
   claims?: KeyClaim[];
@@ -721,7 +721,7 @@ export interface Worker {
   drainReason: string;
   /** The worker was cordoned when it left, so it will be cordoned again when it returns. */
   cordoned: boolean;
-  /** Stands in for the state `suspect` during a drain or a cordon. Ask `isSilent`. */
+  /** Replaces the state `suspect` during a drain or a cordon. Read it with `isSilent`. */
   isSilentInDrain?: true;
   /** It has blobs, or had some that are not replaced yet. Ask `mayHoldData`. */
   holdsData?: true;
@@ -756,7 +756,9 @@ export interface Worker {
   hosted: HostedUse | null;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
-  /** Another such hint: the most tasks that the job of its latest order has had on other workers since. */
+  /**
+   * Another hint for placement: since the worker's latest order, the peak number of that job's tasks on other workers.
+   */
   assignedElsewhere: number;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
@@ -766,11 +768,11 @@ export interface Worker {
 /** The permits of a hosted worker (see hosted/permits.ts). */
 export interface HostedUse {
   readonly limits: Hosted;
-  /** By task name: the permits of its latest job, and that job's queue. Each job asks for them about ten times. */
+  /** A cache by task name: the permits of its latest job, and that job's queue. They are read about ten times per job. */
   readonly permitsByTask: Map<string, { readonly queue: string; readonly permits: Permits }>;
   /** The attempts that are awake, by the key of their permits. */
   readonly taken: Map<string, number>;
-  /** Among these active jobs are all that have a suspect here. */
+  /** A superset of the active jobs that have a suspect on this worker. */
   readonly suspected: Set<Job>;
 }
 

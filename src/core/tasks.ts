@@ -77,7 +77,7 @@ export function wake(state: State, job: Job, first: number, count: number, isBac
     if (job.spec.batch && memberOf(state, job, task)?.batch.run) continue;
     if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
-    // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
+    // A suspension or a hold has no end time, so the start of the wait for a worker is known only now.
     if (attemptOf(job.tasks, task) > 0 && !job.spec.serves)
       runOf(state, job).since[task] = state.time - job.createdTime;
     if (job.retries) noteRetryReady(state, job, task, !isBack);
@@ -95,7 +95,9 @@ export function resumeAt(state: State, job: Job, task: number, until: number): v
   beginBackoff(state, job, task, until);
 }
 
-/** A task that does not run goes into backoff without a date, and keeps the reason that it failed for (F9). */
+/**
+ * Holds a task that is not running: it enters a backoff without an end time, and keeps the reason for its failure (F9).
+ */
 export function startHold(state: State, job: Job, task: number, reason: number): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot be held`);
@@ -135,13 +137,13 @@ function setReason(state: State, job: Job, task: number, reason: number): void {
   sumTask(job, task, 1);
 }
 
-/** A free task of a version becomes a replica that waits for room. */
+/** Turns an unused task of a service's version into a replica that waits for a worker. */
 export function wantTask(state: State, job: Job, task: number): void {
   wake(state, job, task, 1);
   runOf(state, job).since[task] = state.time - job.createdTime;
 }
 
-/** A task that does not run waits again. For a replica, that means that its number is free. */
+/** Returns a task that is not running to the state `waiting`. For a replica, that frees its number. */
 export function freeTask(state: State, job: Job, task: number): void {
   const before = stateOf(job.tasks, task);
   const isIdle = before === taskState.ready || before === taskState.backoff;
@@ -213,7 +215,7 @@ export function assign(
   touch(state, job, worker);
 }
 
-/** Their batch has taken a permit and its limits for all of them. */
+/** Starts the members of an input batch, which has already taken one permit and the limits for all of them. */
 function startMembers(state: State, job: Job, { first, count }: { first: number; count: number }) {
   for (let task = first; task < first + count; task++)
     setStatus(state, present(memberOf(state, job, task), "a member"), "running");
@@ -349,7 +351,7 @@ export function endTask(
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
   if (end.state === taskState.succeeded) state.totals.succeeded++;
   else if (end.state === taskState.failed) state.totals.failed++;
-  // The tasks of a version end only when it is dropped, and they were no work that anybody gave up.
+  // The tasks of a service's version end only when that version is dropped, so they do not count as cancelled work.
   else if (!job.spec.serves) state.totals.cancelled++;
   if (isUndone) noteUndoReady(state, job, task);
   else if (member) member.holdsInput = true;

@@ -106,11 +106,11 @@ function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job
 }
 
 /**
- * The ticket from which a newcomer counts. `serving` follows the fastest wait queue, and may be far ahead of the jobs
- * that wait for the same key or the same workers as this one. It must not end up behind all of those.
+ * The ticket from which a new tenant starts. `serving` follows the fastest wait queue, and may be far ahead of the jobs
+ * that wait for the same key or the same workers as this job. The new tenant must not end up behind all of those jobs.
  *
- * Other classes may wait for the same workers too. Only a small tenant counts from them, because if they do not, it overtakes
- * its own class with as many tasks as they lag behind.
+ * Other classes may wait for the same workers too, but only a small tenant starts from their tickets. If those classes
+ * actually wait for other workers, the tenant overtakes its own class by as many tasks as they lag behind.
  */
 function beingServed(
   state: State,
@@ -134,7 +134,7 @@ function beingServed(
   if (least === Infinity) least = oldestTicket(state.classes.get(job.apartKey ?? job.classKey));
   if (least < Infinity && !isSmall) return Math.min(serving, least);
   for (const own of state.classesOf.get(queue) ?? []) {
-    // A class that nothing fits would keep its ticket forever.
+    // A class that fits on no worker would keep its ticket forever.
     if (own.priority === priority && state.time - own.headSince < limits.reserveAfterMs)
       least = Math.min(least, oldestTicket(own));
   }
@@ -152,7 +152,10 @@ export function extendTicket(state: State, job: Job, added: number): void {
   tenantOf(ticketsOf(state, job), job).last += added;
 }
 
-/** Called when `count` tasks of a job with a ticket are assigned. One late ticket does not skip all before it. */
+/**
+ * Called when `count` tasks of a job with a ticket are assigned. Serving one high ticket does not advance `serving`
+ * past all lower ones.
+ */
 export function noteServed(state: State, job: Job, count: number): void {
   const tickets = ticketsOf(state, job);
   tickets.serving = Math.max(

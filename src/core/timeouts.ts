@@ -129,8 +129,8 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   else if (timer.kind === "forget") forgetHosted(turn, timer.worker);
   else if (timer.kind === "trial") state.parking.areAllDue = true;
-  // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
-  // A "hook" or "probation" timer only brings about a turn.
+  // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up. A "hook" or
+  // "probation" timer only triggers a turn.
 }
 
 /** The timeouts of a job that a commit loss has held back count from the acknowledgement, which arms their timers again (X31). */
@@ -254,7 +254,8 @@ function forgetUserKey(turn: Turn, key: string): void {
 
 function forgetClient(turn: Turn, client: string): void {
   const known = turn.state.clients.get(client);
-  // A row of the outbox may outlast any time, and the window bounds its receipts.
+  // A row of the outbox may be kept indefinitely, so its receipts never expire. The client's window bounds their
+  // number.
   if (!known || client === outboxClient) return;
   const early = known.seenTime + keyCheckMs(client);
   const isEarly = early > turn.time || areKeysCrowded(turn);

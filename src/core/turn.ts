@@ -18,9 +18,11 @@ export interface Turn {
   /** The cluster time and wall-clock time of this turn's batch. */
   readonly time: number;
   readonly wall: number;
-  /** The wall-clock time without the jumps ahead that have not lasted. What is deleted by age goes by it (T4). */
+  /** The wall-clock time, ignoring forward jumps until they have persisted. Deletion by age uses this time (T4). */
   readonly believedWall: number;
-  /** The wall-clock time without the jumps back that have not lasted. The end date of a name counts from it. */
+  /**
+   * The wall-clock time, ignoring backward jumps until they have persisted. The expiry of a name counts from this time.
+   */
   readonly latestWall: number;
   /** A wait may end by the wall clock if that clock has gained at most this much on cluster time meanwhile (T1). */
   readonly wallGainMax: number;

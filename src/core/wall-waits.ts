@@ -8,8 +8,8 @@ import type { Job, ScannedJob, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
 /**
- * Called before the state advances to a batch. A clock that has been set back may be set forward again, and the
- * waits that began in between would seem to have lasted that much longer. So they go by cluster time alone.
+ * Called before the state advances to a batch. A clock that has been set back may be set forward again, and the waits
+ * that began in between would seem to have lasted that much longer. So those waits use only cluster time.
  */
 export function noteWall(state: State, { time, wall }: { time: number; wall: number }): void {
   const passed = Math.max(0, time - state.time);
@@ -23,7 +23,7 @@ export function isWallUntrusted(state: State): boolean {
   return state.wallDoubtedUntil > state.time;
 }
 
-/** The wall-clock time at which the job's delay ends, if it goes by that clock too. */
+/** The wall-clock time at which the job's delay ends, if the delay also uses that clock. */
 export function delayEndWall({
   delayMs,
   createdWall,

@@ -1,4 +1,5 @@
-// An incident's findings come with the likeliest root first. Wherever their times are shown, time decides.
+// An incident's findings are ordered with the likeliest root cause first. Views that show their times sort them by time
+// instead.
 
 export function byTime<Finding extends { readonly since: string }>(
   findings: readonly Finding[],

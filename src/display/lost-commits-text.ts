@@ -2,7 +2,10 @@
 
 import type { LossView } from "../protocol/point-in-time/incident-routes.ts";
 
-/** A hint may be pasted unread, and the acknowledgement itself would repeat the work of the lost span. */
+/**
+ * The hint shows a dry run, because users may paste it without reading, and a real acknowledgement would repeat the
+ * work of the lost span.
+ */
 export const lostCommitsHint = "skein journal acknowledge --dry-run";
 
 /** What a suspended task waits for if it has no open waits. */

@@ -1,4 +1,4 @@
-// What the command line and the dashboard say alike about a service.
+// Display text for services that the command line and the dashboard share.
 
 import { loopbackRemedy } from "../protocol/model/services.ts";
 import type {

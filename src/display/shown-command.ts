@@ -19,7 +19,10 @@ export function shownCommand(argv: readonly string[], { isFilled = false } = {})
   return unseen.test(line) ? `${argv[0]} -c ${shellWord(line)}` : line;
 }
 
-/** The `command` of a job's view. Checks would fill it, but the wrapper without checks is released JSON. */
+/**
+ * The `command` of a job's view. A wrapper with checks is removed, because it would fill the field. A wrapper without
+ * checks is kept, because released JSON output includes it.
+ */
 export function listedCommand(words: readonly string[]): string {
   const argv = words.map((word) => word.replaceAll(outMark, "{out}"));
   return hasChecks(argv) ? shortLine(shownCommand(argv)) : shortCommandLine(argv);

@@ -1,5 +1,5 @@
-// The one word for each state in all text for people (docs/concepts.md). The API's `state` keeps its released values,
-// some of which cover several of these. A view without a `phase` gets the best word that is known.
+// The name of each state in all user-facing text (docs/concepts.md). The API's `state` keeps its released values, some
+// of which cover several of these names. A view without a `phase` gets the closest name that can be determined.
 
 import { endReasons, endStates, jobPhases } from "../protocol/model.ts";
 import type { JobPhase, PhaseCounts, TaskCounts } from "../protocol/model.ts";
@@ -23,7 +23,7 @@ export function shownState(view: InState): string {
   return view.asleep === true ? "sleeping" : stateWord(view.state);
 }
 
-/** The API counts an attempt that has parked its task as given back, which would hide what matters. */
+/** The API reports an attempt that has parked its task as given back, which would hide the parking from the user. */
 export function shownAttemptState(attempt: InState & { readonly reason: string | null }): string {
   return attempt.reason === endReasons.parked.name ? "parked" : shownState(attempt);
 }

@@ -10,7 +10,7 @@ import { placeholderText } from "../values/command-input.ts";
 /** The longest `inputText`. */
 export const previewCharsMax = 200;
 
-/** A job of one task has no progress to show. Its labels, input and error tell it from others. */
+/** A job with one task has no progress to show. Its labels, input and error distinguish it from other jobs. */
 export function isSingle(job: Pick<JobView, "tasks" | "open" | "incomplete" | "gang">): boolean {
   return job.tasks === 1 && !job.open && !job.incomplete && job.gang === undefined;
 }
@@ -98,9 +98,9 @@ export function lostItsWorker({ state, reason }: Attempt): boolean {
 export type QueueActivity = QueueActivityView["items"][number];
 
 export interface Pace {
-  /** Jobs a second in each step. */
+  /** Jobs per second in each time bucket. */
   readonly points: readonly number[];
-  /** Jobs a second in the last two steps, because the last one may have only just begun. */
+  /** Jobs per second in the last two buckets, because the last one may have only just begun. */
   readonly now: number;
   readonly total: number;
 }
@@ -113,7 +113,7 @@ export function paceOf(
 ): Pace {
   const { from, stepMs, [column]: jobs } = activity;
   const last = jobs.length - 1;
-  // The last step is not over. One job in its first second is no peak.
+  // The last bucket is incomplete. A single job in its first second must not appear as a peak.
   const lastMs = Math.min(stepMs, Math.max(stepMs / 2, now - from - last * stepMs));
   const sum = (some: readonly number[]) => some.reduce((a, b) => a + b, 0);
   return {
@@ -123,7 +123,7 @@ export function paceOf(
   };
 }
 
-/** "1,200/s", "6/min", "2.5/h". The unit is the shortest in which a job comes. */
+/** "1,200/s", "6/min", "2.5/h". The unit is the shortest one with at least one job. */
 export function paceText(perSecond: number): string {
   if (perSecond === 0) return "0/s";
   const [seconds, unit] =

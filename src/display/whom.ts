@@ -1,4 +1,5 @@
-// Names the owner of something for people. The stored names "token", ":app:NAME" and ":outbox" say nothing after "by".
+// Formats an owner's name for display. The stored names "token", ":app:NAME" and ":outbox" would be meaningless after
+// "by".
 
 import { appOfOwner, outboxName, ownTokenName } from "../protocol/model/cluster.ts";
 

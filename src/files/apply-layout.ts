@@ -1,8 +1,8 @@
-// Completes a folder to which a command's outputs were saved: it gets their empty folders, links and order
-// of times. The layout comes from a worker and is not trusted.
+// Completes a folder to which a command's outputs were saved: adds their empty folders and links, and restores
+// the order of their modification times. The layout comes from a worker and is not trusted.
 //
-// - No path passes a link, and a link must stay inside the folder.
-// - What cannot be made is left out with a note, so that it does not cost the rest.
+// - No path may traverse a link, and a link must stay inside the folder.
+// - An entry that cannot be created is skipped with a note, so that the rest is still saved.
 
 import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
@@ -20,9 +20,9 @@ export interface SavedFolder {
   /** Receives the ages of the files. The caller applies them. */
   readonly times: DownloadTimes;
   nameOfFile(file: FileRef): string | undefined;
-  /** Takes a name that is free. */
+  /** Claims and returns an unused name for a link. */
   nameForLink(wanted: string): string;
-  /** Gets a sentence about something that was left out or renamed. */
+  /** Receives a message about an entry that was skipped or renamed. */
   note(text: string): void;
 }
 
@@ -65,11 +65,11 @@ async function makeFolder(root: string, name: string, wanted: number): Promise<v
   checkReplaceable(path, old, true);
   mkdirSync(dirname(path), { recursive: true });
   if (!old) mkdirSync(path, mode);
-  // A folder that exists only becomes more private.
+  // The permissions of an existing folder are only ever tightened.
   else if (mode !== 0o755) chmodSync(path, old.mode & (mode | 0o7700));
 }
 
-/** A link follows a target that was renamed. */
+/** If a link's target was renamed, the link points to the new name. */
 function targetAmong(
   names: ReadonlyMap<string, string | undefined>,
   link: { readonly name: string; readonly target: string },

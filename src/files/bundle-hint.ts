@@ -1,12 +1,12 @@
-// Recognises the errors of code that was taken out of its project by bundling, and says what to do. The
-// packages' own advice, such as to install them again, cannot help.
+// Recognises errors that occur because bundling moved code out of its project, and suggests a fix. The packages' own
+// advice, such as reinstalling them, cannot help.
 
 import { existsSync } from "node:fs";
 import { dirname, sep } from "node:path";
 import { withSlashes } from "../lib/platform/paths.ts";
 import { packageOf } from "./bundle-packages.ts";
 
-/** These find the native code of the package that calls them, or hold it for one platform. */
+/** These packages locate the native code of the package that calls them, or contain it for one platform. */
 const loaders = /^(?:bindings|node-gyp-build.*|.*node-pre-gyp|.*-(?:linux|darwin|win32)\w*-.*)$/;
 const loaderFrame = /\/node_modules\/(?:bindings|node-gyp-build)\//;
 const nativeWords = /\.node\b|native (?:addon|binding|build|module)|bindings file/i;
@@ -22,7 +22,8 @@ export function bundleHint(error: unknown, bundle: string): string | undefined {
   const frames = stack
     .split("\n")
     .filter((line) => /^\s+at (?:ModuleJob|(?!.*\bnode:).*:\d+)/.test(line));
-  // A package whose own top level throws was not called wrongly. The frame that runs it is esbuild's or Node's.
+  // If a package throws while it is being loaded, its caller is not at fault. The calling frame is then esbuild's or
+  // Node's.
   const caller = frames.find((frame) => bundledPackageAt(frame) === undefined) ?? "";
   const isStarting = /at (?:__require|__init|ModuleJob)/.test(caller);
   const name = frames.map(bundledPackageAt).find((one) => one !== undefined && !loaders.test(one));

@@ -17,7 +17,7 @@ export interface PackageImport {
   readonly specifier: string;
   /** The folder of the module that imports it. */
   readonly from: string;
-  /** The file that it named at the submit. Without one, the bundle has the specifier. */
+  /** The file to which it resolved at submit time. Without a path, the bundle imports the specifier. */
   readonly path?: string;
   /** Identifies what was installed at the submit, so that an update changes the bundle's hash. */
   readonly digest?: string;
@@ -29,11 +29,11 @@ type BundleDependency = PackageImport | string;
 const start = "/* skein packages ";
 const end = " */";
 
-/** The list shares the first line, so that the source map stays right. */
+/** The list is added to the bundle's first line, so that line numbers in the source map stay correct. */
 export function withPackages(code: string, imports: readonly BundleDependency[]): string {
   if (imports.length === 0) return code;
   const sorted = [...new Set(imports.map((one) => JSON.stringify(one)))].sort();
-  // A "#!" is valid only at the very start, so its line gives way to the next one.
+  // A shebang is valid only at the very start of a file, so it is removed, and the next line moves up.
   const rest = code.replace(/^#!.*\n(.*\n)/, "$1\n");
   return `${start}[${sorted.join().replaceAll("*/", "*\\/")}]${end}${rest}`;
 }
@@ -84,7 +84,7 @@ function ownProjects(): string[] {
   return [process.env["PWD"] ?? aboveSkein, aboveSkein];
 }
 
-/** Looks where Node would. The folder itself may be gone. */
+/** Searches the folders that Node's module resolution would. `from` itself may no longer exist. */
 export function findPackage(name: string, from: string): string | undefined {
   for (let folder = from; ; folder = dirname(folder)) {
     const path = join(folder, "node_modules", name);

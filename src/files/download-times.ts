@@ -1,5 +1,5 @@
-// Dates the files of one download, so that their order never depends on which of them arrived first. That order
-// would enter the hash of whatever is uploaded next, and with it cache keys and the identity of jobs.
+// Sets the modification times of the files of one download, so that their order never depends on which arrived first.
+// That order would affect the hash of whatever is uploaded next, and so cache keys and the identity of jobs.
 //
 // - Each result or stored folder keeps its own order, and the newest files of all of them get the same time.
 // - All files are newer than anything written before, including the folders that hold them, and older than anything
@@ -15,7 +15,7 @@ import { whatIsAt } from "./save.ts";
 const newestAge = 1;
 /** Node.js sets times in whole microseconds. */
 const stepMs = 0.005;
-/** The clock of files is up to a tick behind. */
+/** The clock that the kernel uses for file timestamps lags by up to one tick. */
 const tickMsMax = 20;
 
 export class DownloadTimes {
@@ -56,7 +56,7 @@ export class DownloadTimes {
       if (i % 1_000 === 999) await nextTurn();
     }
     if (dated === undefined) return;
-    // Setting a time again updates the ctime, which shows whether the clock of files has passed the newest time.
+    // Setting a time again updates the ctime, which shows whether the file system's clock has passed the newest time.
     const end = start + ranks.size * stepMs;
     for (let ms = 0; ms < tickMsMax && (whatIsAt(dated)?.ctimeMs ?? Infinity) <= end; ms++) {
       await sleep(1);
@@ -77,7 +77,7 @@ function* pathsIn(folder: string): Generator<string> {
 function trySetTime(path: string, ms: number): boolean {
   try {
     const found = lstatSync(path);
-    // A file with a second name is shared with other tasks.
+    // A file with another hard link is shared with other tasks.
     if (!found.isDirectory() && !(found.isFile() && found.nlink === 1)) return false;
     lutimesSync(path, ms / 1_000, ms / 1_000);
     return true;

@@ -4,7 +4,7 @@ import { isLocalName, windowsNameRule } from "../lib/platform/paths.ts";
 import { isFileName } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
-/** Common file systems take no longer names. */
+/** The longest name that common file systems allow. */
 const partBytesMax = 255;
 const nameBytesMax = 1_024;
 

@@ -1,8 +1,8 @@
 // Chooses one number for the renamed files of a result, so that doc-2.meta belongs to doc-2.txt even if an earlier
 // result has no doc.meta.
 //
-// A result is a largest part of a value in which no name occurs twice. Its number applies to the names that are in
-// conflict, and to their companions. Any other name stays, because a command may select it with a pattern.
+// A result is a maximal part of a value in which no file name occurs twice. Its number is added to the names that
+// conflict, and to their companions. Other names are unchanged, because a command may select them with a pattern.
 
 import { toPlain } from "../values/decode.ts";
 import { isLayoutEntry } from "../values/layout.ts";

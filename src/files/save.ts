@@ -96,7 +96,10 @@ export async function sweepTempFiles(folder: string): Promise<void> {
   }
 }
 
-/** On a shared disk, a process id says nothing about the temporary files of other machines. */
+/**
+ * Identifies this machine in temporary names. On a shared disk, a process id cannot show whether another machine's file
+ * is in use.
+ */
 function markOfHost(): string {
   return (hostMark ??= hash("sha256", hostname()).slice(0, 8));
 }
@@ -126,7 +129,7 @@ function isDevice(path: string, stats: Stats): boolean {
   return !stats.isFile() && !stats.isDirectory();
 }
 
-/** A device cannot take bytes back, so a damaged download must not be repeated. */
+/** Bytes that were written to a device cannot be undone, so a damaged download must not be retried. */
 function asFinal(cause: unknown): never {
   if (!(cause instanceof SkeinError) || cause.code !== "payload_differs") throw cause;
   throw new SkeinError("conflict", cause.message, { cause, hint: cause.hint });

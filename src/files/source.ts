@@ -65,7 +65,7 @@ export async function openSource(given: PutSource, options: SourceOptions = {}):
   return { ...found, name, read: (how) => checked(() => found.read(how), name, options) };
 }
 
-/** The file that a source has become. */
+/** Builds the reference to the stored file that was created from a source. */
 export function refOf(
   { encoding, name, mode }: Pick<Source, "encoding" | "name" | "mode">,
   { hash, size }: Pick<FileRef, "hash" | "size">,
@@ -139,7 +139,7 @@ export function isStream(given: unknown): given is AsyncIterable<unknown> {
   return typeof given === "object" && given !== null && Symbol.asyncIterator in given;
 }
 
-/** A Node stream that fails before anyone reads it would end the process. Reading reports the error. */
+/** An error of a Node stream that has no reader yet would crash the process. It is reported when the stream is read. */
 function holdErrors(stream: object): void {
   if ("on" in stream && typeof stream.on === "function") stream.on("error", () => {});
 }

@@ -1,8 +1,8 @@
 // The file in which --here saves the submitter's variables, and the reference by which a job names it (K11).
 //
-// A reference is a keyed hash of the content, a colon, and the path. The key is in the file, so the journal allows no
-// guessing of values. The file is named after a hash of that hash. So a reference can name no other file, and a listing
-// of the folder reveals no reference.
+// A reference is a keyed hash of the content, a colon, and the path. The key is in the file, so a reader of the journal
+// cannot guess the values from the hash. The file is named after a hash of that hash. So a reference can name no other
+// file, and a listing of the folder reveals no reference.
 
 import { createHmac, hash } from "node:crypto";
 import { closeSync, constants, fstatSync, futimesSync, openSync, readFileSync } from "node:fs";

@@ -1,5 +1,5 @@
-// Decides whether a request may pass, and to which service. A route is a door without a key that its owner
-// opened, to that service alone (D1). Everything else needs `Skein-Key`.
+// Authorizes a request and determines its service. A route gives unauthenticated access, but only to the service whose
+// owner created it (D1). Every other request needs `Skein-Key`.
 
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -17,7 +17,10 @@ export interface Admitted {
   readonly hasKey: boolean;
 }
 
-/** Refuses what Node's parser lets pass although two servers could read it differently. */
+/**
+ * Refuses requests that Node's parser accepts although two servers could interpret them differently (request
+ * smuggling).
+ */
 export function checkRequest(request: IncomingMessage): Target | Refusal {
   const { headers, rawHeaders, httpVersion } = request;
   const encoding = headers["transfer-encoding"];
@@ -65,7 +68,8 @@ export class AuthCheck {
     const { headers } = request;
     const [to, fn] = [headers[callHeaders.to], headers[callHeaders.call]];
     if (to === undefined && fn === undefined) return this.#byRoute(target, directory);
-    // The key is not looked at, so a client that would expose it fails at its first call and not after a leak.
+    // The request is refused whatever its key is, so that a client that sends the key in plain text fails at its first
+    // call.
     if (peer.scheme !== "https" && !peer.isLocal) {
       const message = "A call with Skein-To or Skein-Call from another machine must use TLS.";
       const hint = "Use `skein call` or the SDK, or HTTPS on the same port.";

@@ -15,7 +15,7 @@ export class Connections {
   readonly #dialer: Pick<ReplicaDialer, "dial">;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** The newest is last and is taken first, so that a surplus grows old and is closed. */
+  /** The newest connection is last and is reused first, so that surplus connections age out and are closed. */
   readonly #idle = new Map<Replica, Connection[]>();
   /** The replicas whose last connection failed. Only the first failure in a row is logged. */
   readonly #unreached = new WeakSet<Replica>();
@@ -38,8 +38,9 @@ export class Connections {
   }
 
   /**
-   * Resolves with undefined if no connection opens in time, or if `opening` is aborted. A zone that is cut
-   * off refuses nothing, so the time is short. It grows with a call's `failures`, for links that are slow.
+   * Resolves with undefined if no connection opens in time, or if `opening` is aborted. A network partition drops
+   * packets instead of refusing connections, so the timeout is short. It grows with a call's `failures`, to allow for
+   * slow links.
    */
   async open(
     replica: Replica,
@@ -111,7 +112,7 @@ export class Connections {
   }
 }
 
-/** Servers close idle connections after a few seconds, and a POST must not meet one that is closing. */
+/** Servers close idle connections after a few seconds, and a POST must not be sent on a connection that is closing. */
 function isFresh(connection: Connection, replica: Replica, now: number): boolean {
   const isModule = replica.listing.entry.local.startsWith("/");
   const idleMs = isModule ? limits.moduleIdleMs : limits.commandIdleMs;

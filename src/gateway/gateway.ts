@@ -41,7 +41,7 @@ export interface Gateway extends AsyncDisposable {
   readonly ready: Promise<void>;
   /** Resolves when the gateway has ended: with the reason if it ended by itself. */
   readonly closed: Promise<SkeinError | undefined>;
-  /** Turns load balancers away, lets the calls end for up to 30 s, and then stops (G8). */
+  /** Signals load balancers to stop sending calls, waits up to 30 s for open calls to end, and then stops (G8). */
   drain(): Promise<void>;
   /** Closes all connections now. */
   stop(): Promise<void>;

@@ -1,5 +1,5 @@
-// Rewrites the head of a request for the replica, and picks the fields of a response for the client.
-// Fields keep their spelling and order. Those that describe one connection do not pass (RFC 9110, 7.6.1).
+// Rewrites the head of a request for the replica, and selects the fields of a response for the client. Fields keep
+// their spelling and order. Hop-by-hop fields are not forwarded (RFC 9110, 7.6.1).
 
 import type { IncomingMessage } from "node:http";
 import type { ResponseHead } from "../lib/http/response-parser.ts";
@@ -52,7 +52,7 @@ export function requestHead(request: IncomingMessage, forwarding: Forwarding): s
   return `${head}${forwardedLines(peer.isTrusted ? headers : {}, peer, target)}\r\n`;
 }
 
-/** Returns names and values in turn. `local` is the address of the replica that has answered the request. */
+/** Returns alternating names and values. `local` is the address of the replica that has responded. */
 export function responseFields(
   { fields, names, connection }: ResponseHead,
   request: IncomingMessage,
@@ -88,7 +88,7 @@ function namedBy(connection: string): readonly string[] | undefined {
 function passesInRequest(name: string, named: readonly string[] | undefined): boolean {
   if (name === "expect" || forwardedFields.has(name) || !passes(name, named)) return false;
   if (!name.includes("_")) return true;
-  // CGI and its heirs read "_" as "-", so X_Forwarded_For would pass for the gateway's own field.
+  // CGI and similar interfaces read "_" as "-", so X_Forwarded_For could spoof the gateway's own field.
   const dashed = name.replaceAll("_", "-");
   return dashed !== "content-length" && passesInRequest(dashed, undefined);
 }
@@ -99,7 +99,7 @@ function passes(name: string, named: readonly string[] | undefined): boolean {
   return !named?.includes(name) || name === "content-length";
 }
 
-/** `given` holds what a trusted peer has said about the first client. */
+/** `given` holds the forwarding fields in which a trusted proxy describes the original client. */
 function forwardedLines(given: IncomingMessage["headers"], peer: Peer, target: Target): string {
   const { address, scheme } = peer;
   const clients = given["x-forwarded-for"];
@@ -111,13 +111,16 @@ function forwardedLines(given: IncomingMessage["headers"], peer: Peer, target: T
     `X-Forwarded-Host: ${String(host ?? target.authority)}\r\n` +
     `X-Forwarded-Port: ${publicAddress(given, peer, target).port}\r\n`;
   if (given.forwarded !== undefined) return `${lines}Forwarded: ${given.forwarded}\r\n`;
-  // A `Forwarded` about the balancer would contradict what the balancer has said about its client.
+  // A `Forwarded` field that describes the load balancer would contradict that balancer's own fields about the client.
   if ((clients ?? proto ?? host) !== undefined) return lines;
   const node = address.includes(":") ? `"[${address}]"` : address;
   return `${lines}Forwarded: for=${node};host="${target.authority}";proto=${scheme}\r\n`;
 }
 
-/** What the first client has typed. Of a list that proxies have made, the first item is about that client. */
+/**
+ * The address that the original client requested. In a list that proxies have appended to, the first item describes
+ * that client.
+ */
 function publicAddress(
   given: IncomingMessage["headers"],
   peer: Peer,

@@ -25,7 +25,7 @@ export interface HeartbeatsOptions {
   readonly onShutOut: (error: SkeinError) => void;
 }
 
-/** The least time between two heartbeats that bring nothing new, in case a master answers at once. */
+/** The minimum time between two heartbeats that return no new table, in case a master responds immediately. */
 const pauseMs = 100;
 /** How often the gateway asks which masters there are, so that it can find the next leader. */
 const mastersMs = 30_000;
@@ -48,7 +48,7 @@ export class Heartbeats {
     this.#loop = this.#run();
   }
 
-  /** Sends a heartbeat now. News that comes meanwhile shares the next one. */
+  /** Sends a heartbeat now. Changes that occur while it is in flight are combined into the next one. */
   hurry(): void {
     this.#hasNews = true;
     this.#news ??= this.#sendNews();
@@ -74,7 +74,7 @@ export class Heartbeats {
   }
 
   async #sendNews(): Promise<void> {
-    // The balancer is in the middle of a change when it has news.
+    // The balancer calls this in the middle of an update, so the status is read only after that update has finished.
     await Promise.resolve();
     while (this.#hasNews && !this.#stop.signal.aborted) {
       this.#hasNews = false;
@@ -83,7 +83,7 @@ export class Heartbeats {
     this.#news = undefined;
   }
 
-  /** Returns whether a table came that has to be confirmed. */
+  /** Returns whether the response had a new table, which must be acknowledged. */
   async #heartbeat(waitMs: number): Promise<boolean> {
     const { signal } = this.#stop;
     let answer;
@@ -106,7 +106,7 @@ export class Heartbeats {
   async #send(waitMs: number, signal: AbortSignal) {
     const { client, id, describe } = this.#options;
     const heartbeat = { ...describe(), n: ++this.#n };
-    // The client repeats the same words, so it may do so only while they are fresh.
+    // The client retries with the same status, so it may retry only while that status is current.
     const retryMs = limits.gatewayBeatMs;
     const { table } = await client.gatewayBeat(id, heartbeat, { waitMs, retryMs, signal });
     return { heartbeat, table };
@@ -126,7 +126,7 @@ export class Heartbeats {
     if (performance.now() - this.#learnedAt < mastersMs) return;
     this.#learnedAt = performance.now();
     const options = { retryMs: 0, signal: this.#stop.signal };
-    // The client notes the addresses by itself. After a failure it keeps those that it has.
+    // The client stores the addresses itself. After a failure it keeps the addresses that it already has.
     this.#learning = this.#options.client.masters(options).catch(() => {});
   }
 }

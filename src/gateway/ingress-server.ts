@@ -25,11 +25,11 @@ const serverOptions = {
   connectionsCheckingInterval: 1_000,
   keepAliveTimeout: limits.clientIdleMs,
   maxHeaderSize: limits.callHeadBytesMax,
-  // This is written out, or --insecure-http-parser in NODE_OPTIONS would let smuggled requests in.
+  // This is explicit, because --insecure-http-parser in NODE_OPTIONS would otherwise allow request smuggling.
   insecureHTTPParser: false,
   requireHostHeader: false,
   noDelay: true,
-  // Probes find the clients that have vanished in a quiet stream.
+  // TCP keepalive probes detect clients that have vanished during an idle stream.
   keepAlive: true,
   keepAliveInitialDelay: 30_000,
   shouldUpgradeCallback: isWebSocket,
@@ -39,7 +39,7 @@ export class IngressServer {
   /** It does not listen by itself. */
   readonly server: Server = createServer(serverOptions);
   readonly #parts: FrontParts;
-  /** The connections that the server has given away. */
+  /** The connections that the HTTP server has handed over after an upgrade. */
   readonly #upgraded = new Set<Socket>();
   /** The requests that came before the first table. Each function lets one continue. */
   readonly #early = new Set<() => void>();
@@ -83,7 +83,7 @@ export class IngressServer {
     await Promise.all([this.idle(), ...closed]);
   }
 
-  /** Requests that a client sends ahead wait for their turn, so that one connection has one call. */
+  /** Pipelined requests are queued, so that a connection has one call at a time. */
   readonly #take = (request: IncomingMessage, response: ServerResponse): void => {
     const peer = this.#parts.peers.of(request.socket);
     if (response.socket) return this.#serve(response, peer, false);
@@ -128,7 +128,10 @@ export class IngressServer {
     else this.#awaitTable(start);
   }
 
-  /** The leader names a gateway to programs as soon as it hears of it, so a call may overtake the table. */
+  /**
+   * The leader advertises a gateway to programs as soon as it learns of it, so a call may arrive before the first
+   * table.
+   */
   #awaitTable(start: () => void): void {
     const proceed = () => {
       cancel();
@@ -146,7 +149,7 @@ export class IngressServer {
     const { directory } = balancer;
     const target = checkRequest(request);
     if ("error" in target) {
-      // Where this request ends is in doubt, so nothing after it is read.
+      // The end of this request is ambiguous, so nothing after it is read from the connection.
       response.shouldKeepAlive = false;
       return this.#refuse(response, target);
     }

@@ -1,7 +1,8 @@
-// Gives the gateway's HTTP server its port: on loopback, or with --listen for everybody, by plain HTTP and by TLS.
+// Opens the port of the gateway's HTTP server: on loopback, or with --listen for other machines, with plain HTTP and
+// TLS.
 //
-// The gateway makes a key at each start, and programs learn its pin from the leader. They ask for the fixed name, so
-// they get that key also beside --cert, whatever names the operator's certificate has.
+// The gateway generates a key at each start, and programs get its pin from the leader. They request a fixed server
+// name, so they get that key even with --cert, whatever names the operator's certificate has.
 
 import type { Server } from "node:http";
 import { Server as NetServer } from "node:net";
@@ -23,7 +24,7 @@ export interface ListenOptions extends Omit<PortOptions, "host" | "nextPort"> {
 }
 
 export interface Listening {
-  /** What the leader is told. */
+  /** The address that heartbeats report to the leader. */
   readonly address: Pick<Heartbeat, "port" | "listens" | "pin" | "advertise">;
   /** The host names, in lower case, for which routes without a host count. */
   readonly names: readonly string[];
@@ -44,7 +45,8 @@ export async function listen(server: Server, options: ListenOptions, log: Log): 
   };
   const { port } = await listenOnFree(loopback, plan).catch(withSkeinCode);
   server.on("error", (error) => log.warn("failed to accept a connection", { error }));
-  // Anybody can open a connection and then stay. Closing the idle ones lets this client's retry in.
+  // Anyone can fill the connection limit with idle connections. Closing those makes room for the dropped client's
+  // retry.
   server.on("drop", () => server.closeIdleConnections());
   // The HTTP server's own `close` would also close idle connections, on which a request may be on its way.
   const stopAccepting = () => void NetServer.prototype.close.call(server);

@@ -14,7 +14,7 @@ const patterns = new Map([
 
 const ownHosts = new Set(["localhost", "127.0.0.1", "0.0.0.0", "[::1]", "[::]"]);
 
-/** The address that the first client has used. */
+/** The address that the original client requested. */
 export interface PublicAddress {
   readonly scheme: string;
   /** With the port, unless that is the usual one. */
@@ -25,7 +25,7 @@ export function mayHoldAddress(name: string): boolean {
   return patterns.has(name);
 }
 
-/** `local` is the replica's address. Some servers put its port behind the host that they were asked for. */
+/** `local` is the replica's address. Some servers append their own port to the requested host. */
 export function withPublicAddress(
   name: string,
   value: string,

@@ -8,12 +8,12 @@ import { SkeinError } from "../protocol/errors.ts";
 export interface Peer {
   readonly address: string;
   readonly isLocal: boolean;
-  /** It is on this machine or named by --trust, so its word about the first client counts. */
+  /** The peer is on this machine or listed in --trust, so its forwarding fields about the original client are trusted. */
   readonly isTrusted: boolean;
   readonly scheme: "http" | "https";
   /** The response that is being written. */
   response: ServerResponse | undefined;
-  /** The requests that it has sent ahead of their turn. */
+  /** The number of its pipelined requests that are waiting. */
   pipelined: number;
 }
 

@@ -1,4 +1,4 @@
-// Writes the gateway's own errors: a problem (RFC 9457) for programs, and the same words as text for browsers.
+// Writes the gateway's own errors: as problem details (RFC 9457) for programs, and as plain text for browsers.
 
 import { STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";

@@ -1,8 +1,8 @@
-// Carries one call between a client and a replica. The balancer decides, and this class moves the bytes.
+// Proxies one call between a client and a replica. The balancer makes the decisions, and this class moves the bytes.
 //
-// Each side is read only as fast as the other side takes the bytes, so a call holds little memory. If the
-// client goes, the connection to the replica closes (G7). If the replica goes in the middle of its response,
-// the client's connection closes, so that half a response never looks whole.
+// Backpressure applies in both directions, so a call holds little memory. If the client disconnects, the connection to
+// the replica is closed (G7). If the replica disconnects during its response, the client's connection is closed, so
+// that a truncated response never appears complete.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Clock } from "../lib/clock.ts";
@@ -59,7 +59,8 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     this.#upload = hasBody(request)
       ? new Upload(request, (side) => this.#waitFor(side))
       : undefined;
-    // Careless servers write a body after a HEAD, or leave that of a GET unread. The next call must not meet it.
+    // Some servers write a body in response to a HEAD, or leave the body of a GET unread. Those bytes must not reach
+    // the next call.
     const isRisky = request.method === "HEAD" || (request.method === "GET" && this.#upload);
     const connection = incoming.isWebSocket ? "Upgrade" : isRisky ? "close" : undefined;
     this.#connectionField = connection;
@@ -82,7 +83,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
   send(replica: Replica): void {
     const { connections } = this.#parts;
     const call = this.#call;
-    // A call's last try takes a new connection, because a kept one may be dead without showing it.
+    // A call's last try uses a new connection, because a pooled connection may have died unnoticed.
     const kept = call.wasBroken ? undefined : connections.takeIdle(replica);
     if (!kept) return void this.#open(replica);
     const head = isRepeatable(call, replica) ? this.#head : kept.probe(this.#head);
@@ -204,7 +205,10 @@ export class ProxiedCall implements CallPort, ConnectionUser {
     this.#parts.balancer.failed(this.#call, failure);
   }
 
-  /** The gateway says 100 itself. Other interim responses are only hints, so a slow client may miss them. */
+  /**
+   * The gateway sends 100 Continue itself. Other interim responses are only hints, so they may be dropped for a slow
+   * client.
+   */
   #passInterim(head: ResponseHead): void {
     const { socket } = this.#response;
     if (head.status === 100 || this.#request.httpVersion !== "1.1") return;

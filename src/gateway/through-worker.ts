@@ -1,7 +1,7 @@
 // Reaches a replica through the port of its worker, which passes the bytes on.
 //
-// Nothing of a call is sent before the worker has said 101. So after any failure here, the call has not reached a
-// replica, and may go to another one (G5).
+// No part of a call is sent before the worker has responded with 101. So after any failure here, the call has not
+// reached a replica, and may be sent to another replica (G5).
 
 import type { Socket } from "node:net";
 import { requestOnce } from "../lib/http/pool.ts";
@@ -9,7 +9,9 @@ import { Dialer } from "../lib/tls/dialer.ts";
 import { forwardPath, forwardProtocol } from "../protocol/services/calls.ts";
 import type { TableWorker } from "../protocol/services/gateway-views.ts";
 
-/** A dialer remembers the certificate of its pin, which saves a handshake. It goes with its table. */
+/**
+ * A dialer caches the certificate of its pin, which saves a handshake. It is garbage-collected with its routing table.
+ */
 const dialers = new WeakMap<TableWorker, Dialer>();
 
 export async function dialThroughWorker(

@@ -26,12 +26,12 @@ export function discardBody(request: IncomingMessage, clock: Clock): void {
 }
 
 export class Upload {
-  /** The body is known to be one that is kept. */
+  /** The body is known to be small enough to buffer for a resend. */
   readonly isSmall: boolean;
   readonly #request: IncomingMessage;
   /** It is undefined for a body in chunks. */
   readonly #length: number | undefined;
-  /** Told whenever bytes have moved, with the side that has to act next. */
+  /** Called whenever bytes have been transferred, with the side that has to act next. */
   readonly #waitFor: (side: "replica" | "client") => void;
   /** All that was read, or undefined once that is too much or no longer needed. */
   #kept: Buffer[] | undefined = [];

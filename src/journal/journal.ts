@@ -162,8 +162,8 @@ export interface Journal extends AsyncDisposable {
   /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;
   /**
-   * The highest head that any call has found. A follower that has reached it needs no further read to know that its
-   * last one was complete. Absent unless `readAfter` finds the head too.
+   * The highest head that any call has seen. A follower that has reached this index knows without another read that its
+   * last read was complete. Absent unless `readAfter` also returns the head.
    */
   readonly highestHead?: number;
   /**

@@ -71,7 +71,7 @@ export class Logins<Config> {
     this.#options.source?.accepted(url);
   }
 
-  /** Reads the files again only while they have a problem, to notice its end. */
+  /** Reads the files again only while they have a problem, to detect when it is fixed. */
   warnings(): EngineWarning[] {
     if (this.#problem) this.read();
     return this.#problem ? [{ kind: "credentials", ...this.#problem }] : [];

@@ -5,7 +5,7 @@
 // - An append without a clean response is `unknown` (J3). Its row may then be visible although no synchronous
 //   standby has it. So the writer is shown that batch only after a later write, the barrier, has committed.
 //   Another master may follow it earlier, but must commit its own election before it acknowledges anything.
-// - There is no `follow`, because LISTEN hears nothing through a pooler.
+// - There is no `follow`, because LISTEN does not work through a pooler.
 
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
@@ -103,7 +103,7 @@ class PostgresJournal implements Journal {
   readonly #bytesMax: number;
   /** The highest index that the database has shown. */
   #seen = 0;
-  /** The index of the last append whose fate is unknown, until the batch there is known to be durable. */
+  /** The index of the last append whose outcome is unknown, until the batch there is known to be durable. */
   #inDoubtIndex: number | undefined;
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
@@ -195,8 +195,8 @@ class PostgresJournal implements Journal {
   }
 
   /**
-   * Finds out whether appends are refused, for a leader that is idle or has stopped trying. Only the connection for
-   * appends can tell, because an open session may keep a password or a setting that has changed since.
+   * Checks whether appends are refused, for a leader that is idle or has stopped trying. It must use the connection for
+   * appends, because another open session may still work with a password or a setting that has changed since.
    */
   async #probe(): Promise<void> {
     if (systemClock.now() - this.#probedAt < probeMs) return;
@@ -270,7 +270,7 @@ class PostgresJournal implements Journal {
     return short ?? (await selectPage(this.database, after, limitBytes));
   }
 
-  /** `before` is what had been seen when the read began, because an append may overtake a read. */
+  /** `before` is the highest head that was known when the read began, because an append may complete during a read. */
   #saw(head: number, before: number): void {
     if (head < before) throw headWentBack(head, before);
     if (head > this.#seen) this.#failures.grown();

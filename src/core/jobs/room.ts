@@ -1,7 +1,7 @@
-// Decides whether memory, storage and the queue have room for more work (P7, P12, J7).
+// Admission control: decides whether memory, storage and the queue have room for more work (P7, P12, J7).
 //
-// A task that is refused waits for room. So each limit has a reserve for the work that those waits depend on, and no
-// task is made to wait for jobs that it holds up (wait-cycles.ts).
+// A running task whose submit is refused waits for room. So each limit has a reserve for the work that those waits
+// depend on, and no task is made to wait for jobs that it is itself blocking (wait-cycles.ts).
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState, type JobSpec, type PhaseCounts } from "../../protocol/model.ts";
@@ -18,7 +18,7 @@ import { beginWait, isOfLaggingHook } from "./wait-cycles.ts";
 
 type Parts = Parameters<typeof growthBy>[0];
 
-/** The fields of a submit that decide its room. */
+/** The fields of a submit that admission control reads. */
 interface NewJob {
   readonly spec: JobSpec;
   readonly parts: Parts;
@@ -32,7 +32,7 @@ interface FollowUp {
   readonly sender: Job;
   readonly spec: JobSettings;
   readonly parts: Parts;
-  /** The backlog of its task. */
+  /** Returns the backlog of unfinished jobs that have the same task as the new job. */
   readonly alike: () => TaskBacklog;
 }
 
@@ -73,7 +73,10 @@ function checkShare(turn: Turn, parts: Parts, share: number): Refusal | undefine
   return checkMemory(turn, "queued work", growthBy(parts), share) ?? checkStorage(turn, share);
 }
 
-/** Full storage refuses what memory refuses at `smallQueueShare`. Hooks and next stages pass, or no space would be freed. */
+/**
+ * Full storage refuses the work whose share of memory is at most `smallQueueShare`. The jobs of hooks and next stages
+ * are still admitted, because no space would be freed without them.
+ */
 function checkStorage(turn: Turn, share: number): Refusal | undefined {
   const full = share > limits.smallQueueShare ? undefined : turn.fullStorage?.();
   return full?.hasReserve && share === limits.smallQueueShare ? undefined : full?.refusal;
@@ -84,7 +87,7 @@ function memoryForNewJob(turn: Turn, spec: JobSpec, parts: Parts) {
   return full && !fitsQueueReserve(turn, spec, parts) ? full : undefined;
 }
 
-/** Reminders may wait for months, so they must not take the room of work that could run now. */
+/** Delayed jobs such as reminders may wait for months, so they must not take the memory of work that could run now. */
 function memoryForDelay(turn: Turn, parts: Parts): Refusal | undefined {
   const crowded = checkMemory(turn, "delayed jobs", growthBy(parts), limits.delayedShare);
   if (!crowded) return undefined;
@@ -131,15 +134,17 @@ function memoryForFollowUp(turn: Turn, { sender, spec, parts, alike }: FollowUp)
   }
   if (isOfLaggingHook(turn, sender)) return checkShare(turn, parts, nextStageShare);
   if (beginWait(turn, sender, spec, "task")) return full;
-  // This wait may never end, but neither would the one on a disk that is too full to start any task.
+  // A wait for storage may never end, but admitting the job would not help on a disk that is too full to start any
+  // task.
   return (
     checkShare(turn, parts, limits.finishingShare) ?? checkStorage(turn, limits.smallQueueShare)
   );
 }
 
 /**
- * A child waits only for a backlog of similar ones. Any other memory may belong to the parents that wait for it, so
- * that waiting would never make room (F4). A command would give up the wait.
+ * A child is made to wait only for a backlog of similar jobs. Any other memory may belong to the parents that wait for
+ * it, so waiting would never make room (F4). The child of a command never waits, because the command would stop
+ * retrying.
  */
 function memoryForChild(
   turn: Turn,
@@ -173,7 +178,7 @@ interface TaskBacklog extends Backlog {
 
 const queuedPhases = ["ready", "delayed", "retrying", "held", "blocked"] as const;
 
-/** Kinds count only jobs, so this assumes that each has as many tasks as the new one. */
+/** Kinds count jobs but not tasks, so this assumes that each job in the backlog has as many tasks as the new job. */
 function backlogLike({ kinds }: State, { task, queue }: JobSettings, parts: Parts): TaskBacklog {
   let [jobs, queued] = [0, 0];
   for (const kind of kinds.byNumber.values()) {
@@ -223,7 +228,7 @@ function roomInQueue(turn: Turn, spec: JobSettings, parts: Parts, followUp: Foll
   );
 }
 
-/** If the sender holds up jobs in the queue, only those of the new job's task count toward its limit. */
+/** If the sender is blocking jobs in the queue, only jobs with the new job's task count toward the queue's limit. */
 function waitsForQueue(turn: Turn, { sender, spec, alike }: FollowUp, queuedMax: number): boolean {
   if (beginWait(turn, sender, spec, "queue")) return true;
   return alike().queued >= queuedMax && beginWait(turn, sender, spec, "task");

@@ -1,5 +1,5 @@
-// Decides what a submit means: a repeat, a new job, a child, a child that an earlier attempt made, or a job
-// whose unique name is taken.
+// Decides a submit. It may be a duplicate request, a new job, a new child, a child that an earlier attempt created, or
+// a job whose unique name is taken.
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -71,7 +71,7 @@ function refuseParent(state: State, parent: Parent): Refusal {
   return refuse("invalid", "A task that runs in batches cannot have children.", { hint });
 }
 
-/** A submit of a running task. */
+/** Decides a submit that a running task has sent. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   const mayRunAlone = mayStandAlone(turn.state, job, request);
   if (parent.outlive) {
@@ -90,7 +90,7 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
   const answer = match
     ? submitAgain(turn, request, { ...match, job, parent: named })
     : addChild(turn, request, job, named);
-  // Without a key, each attempt would leave another job.
+  // Without an idempotency key, each attempt would create another job.
   const runsAlone = !answer.ok && !answer.lookUp && mayRunAlone && request.key?.kind === "user";
   return runsAlone ? submitJob(turn, request) : answer;
 }

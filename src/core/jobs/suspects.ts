@@ -32,7 +32,10 @@ export function noteSlotDeath(state: State, job: Job, task: number): void {
   noteSuspect(state, job, task, { deaths: before.deaths + 1 });
 }
 
-/** The first loss is free. Otherwise each dead machine would spread its attempts over many small slots. */
+/**
+ * A task's first worker loss does not make it a suspect. Otherwise the attempts of each dead machine would be spread
+ * over many small slots.
+ */
 export function noteWorkerLoss(state: State, job: Job, task: number): void {
   const before = job.suspects?.get(task) ?? cleared;
   const deaths = before.deaths + (before.wasLost ? 1 : 0);

@@ -1,5 +1,5 @@
-// Keeps the set of the jobs that are under way. Millions of other jobs may only wait, and whatever runs periodically
-// must not visit those. A job that may begin to wait is marked for packing here.
+// Maintains the set of jobs that are under way. Millions of other jobs may be merely waiting, and periodic scans must
+// not visit those. This module also marks a job for packing when it may be about to wait.
 
 import type { Job, State } from "../state.ts";
 

@@ -50,8 +50,9 @@ export function isOfLaggingHook(turn: Turn, sender: Job): boolean {
 }
 
 /**
- * The backlogs with jobs that may not start while the sender and its parents sleep, or undefined if that may be any.
- * These include their own, because a worker takes only so many sleeping tasks that are alike (F8).
+ * The backlogs with jobs that may be unable to start while the sender and its parents sleep, or undefined if any
+ * backlog may be affected. The result includes the backlogs of the sender and its parents, because a worker accepts
+ * only a limited number of similar sleeping tasks (F8).
  */
 function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
   const { state } = turn;
@@ -68,8 +69,8 @@ function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
 /** The kinds of jobs that may come after this one, or need its key (F6) or an amount that it does not lend. */
 function* followersOf(state: State, job: Job): Generator<JobSettings> {
   const key = job.spec.concurrency?.key ?? "";
-  // Wait queues of blocked jobs may be very long, so they are not searched. One that stands still may wait for this job
-  // indirectly, behind a job that is like it, or behind one whose child needs its key.
+  // Wait queues of blocked jobs may be very long, so they are not searched. A stalled wait queue may depend on this job
+  // indirectly: it may be behind a similar job, or behind a job whose child needs this job's key.
   const hasWaitQueue = job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1;
   for (const kind of state.kinds.byNumber.values()) {
     const count = (phase: JobPhase) => jobsInPhase(kind, phase, false);

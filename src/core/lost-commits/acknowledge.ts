@@ -23,7 +23,7 @@ export interface AcknowledgeLossRequest extends LossScope {
   readonly kind: "acknowledgeLoss";
 }
 
-/** The request may come twice. */
+/** Idempotent, because the request may be delivered twice. */
 export function acknowledgeLoss(
   turn: Turn,
   request: AcknowledgeLossRequest & { readonly actor?: Actor | undefined },
@@ -55,7 +55,7 @@ export function findLosses(
       hint: "`skein journal acknowledge --dry-run` shows the queues of the jobs that are held back.",
     });
   const { known } = state.losses;
-  // An alert that began below level 11 has no loss.
+  // An alert that began below level 11 has no `CommitLoss` record.
   const alerts = [...state.alerts.values()].filter(({ name }) => name === lostCommitsAlert);
   // A statement about retries often follows the acknowledgement, but says nothing about the spans of past losses.
   const latest = retries ? known.at(-1) : undefined;

@@ -12,7 +12,7 @@ import type { RecordedAlert } from "../alerts/alert.ts";
 import { holdsBack } from "./exposure.ts";
 import type { CommitLoss, LossNarrowed } from "./commit-loss.ts";
 
-/** Exposes all jobs so far to the loss that this alert describes. */
+/** Records the commit loss that this alert describes. All existing jobs are exposed to it. */
 export function addLoss(
   state: State,
   { about, facts, since }: RecordedAlert,
@@ -22,7 +22,7 @@ export function addLoss(
   const fromWall = Number(facts?.["fromWall"] ?? 0);
   const untilWall = Math.max(fromWall, Number(facts?.["untilWall"] ?? since));
   const loss = { batch: Number(about), nextJob, fromWall, untilWall, isAcknowledged: false };
-  // The new loss covers the jobs of an earlier restore that nobody was told about.
+  // The new commit loss also covers the jobs of an earlier restore whose alert was never raised.
   const kept = losses.known.filter(
     ({ unreported, isAcknowledged }, at, { length }) =>
       !unreported && !(isAcknowledged && length - at >= limits.electionsMax),

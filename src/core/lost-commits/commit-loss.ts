@@ -30,7 +30,7 @@ export interface CommitLoss {
   readonly queues?: readonly { readonly name: string; readonly wall: number }[];
   /** An operator has stated that no job was retried in the lost span. */
   readonly hasNoRetries?: true;
-  /** The alert of `skein restore`, until the first leader has begun it. */
+  /** The alert that `skein restore` has prepared. It is stored here until the first leader raises it. */
   readonly unreported?: RecordedAlert;
 }
 

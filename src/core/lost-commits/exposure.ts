@@ -76,8 +76,9 @@ export function mayLackStarts({ losses }: State, job: Job): boolean {
 }
 
 /**
- * The loss that may have had a run of this ended job, which it does not list. That includes an open loss: it would hold the
- * retry back, but release it with the jobs that the operator had checked before.
+ * The commit loss whose batches may have included a retry of this ended job, which is then unknown. That includes a
+ * loss that is not yet acknowledged: it would hold a new retry back, but then release it along with the jobs that the
+ * operator had checked earlier.
  */
 export function lossHidingRetry(
   state: State,

@@ -37,7 +37,7 @@ export function withholdStarts(
   return mayWait ? { ok: true, asks: asks.filter((ask) => !isStart(ask)) } : refusalFor(loss);
 }
 
-/** These records belong to no request, so a refused start that is sent again is decided again. */
+/** These records have no request key, so a start that is resent after a refusal is decided again. */
 function record(turn: Turn, job: number, task: number, records: readonly StepRecord[]): void {
   const unasked = { attempt: 0, request: 0, payloads: [], blobs: [] };
   emit(turn, { kind: "stepsAdded", v: 4, job, task, records, ...unasked });

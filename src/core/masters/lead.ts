@@ -123,7 +123,7 @@ export interface JoinMasterRequest {
 /** Records a standby's hello, and raises the feature level to the highest that all masters support (L11). */
 export function joinMaster(turn: Turn, request: JoinMasterRequest): Answer {
   const { kind: _, ...master } = request;
-  // The level may have risen since its hello. On record, it would hold back every later level.
+  // The level may have risen since the standby's hello. If that master were recorded, it would block every later rise.
   if (master.levels[1] < turn.state.featureLevel)
     return refuse("conflict", `Master ${master.id} cannot read what this cluster writes.`);
   const known = turn.state.masters.get(master.id);

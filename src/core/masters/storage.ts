@@ -8,8 +8,9 @@ import { emit, type Turn } from "../turn.ts";
 import { mayWrite } from "./level-table.ts";
 
 /**
- * The parts that show this storage to be another than the recorded one. A part that either side lacks proves nothing,
- * because a server may hide it or begin to show it. Engines share no parts, so a move of the journal changes none.
+ * The parts of the identity that differ from the recorded identity. A part that either side lacks is ignored, because a
+ * server may hide it or begin to expose it. Engines share no parts, so moving the journal to another engine changes
+ * none.
  */
 export function changedParts({ storage }: Pick<State, "storage">, found: StorageIdentity) {
   return Object.keys(found).filter((part) => (storage?.[part] ?? found[part]) !== found[part]);

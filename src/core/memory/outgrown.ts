@@ -1,4 +1,4 @@
-// Reads what `retry.memoryMax` has done to a job. The job's spec and kind stay as they were submitted.
+// Reads a job's memory after any raises by `retry.memoryMax`. The job's spec and kind stay as they were submitted.
 
 import type { Job, JobSettings } from "../state.ts";
 

@@ -18,15 +18,18 @@ import { memoryOf } from "./outgrown.ts";
 /** Fewer tasks than this may be outliers, even if none has succeeded yet. Replays depend on this. */
 const haltMin = 3;
 
-/** An eviction earns none, because it may hit a task that kept within its memory. */
+/**
+ * Whether the attempt's end justifies more memory. An eviction does not, because it may hit a task that stayed within
+ * its limit.
+ */
 export function earnsRaise(state: State, job: Job, reason: EndReason, worker: Worker): boolean {
   if (reason !== endReasons.outOfMemory || job.stopping !== null) return false;
   return nextMemory(state, job, worker) > memoryOf(job);
 }
 
 /**
- * The memory after the next raise, which is the same at the limit. A worker counts before it has met a new leader.
- * `reporter` counts even while it drains, so that its restart fails no task.
+ * The memory after the next raise, or the current memory if the limit is reached. A worker counts even if it has not
+ * registered with a new leader yet. `reporter` counts even while it drains, so that its restart fails no task.
  */
 export function nextMemory(state: State, job: Job, reporter?: Worker): number {
   const now = memoryOf(job);

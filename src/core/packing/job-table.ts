@@ -43,7 +43,7 @@ interface Page<Job, Packed> {
   rows: PageRows<Job, Packed> | undefined;
 }
 
-/** What a scan looks for. It leaves out the rows of the pages that have none of it, and returns all rows of the others. */
+/** Filters a scan by page. The scan skips the rows of pages without a match, and returns all rows of the other pages. */
 export interface RowHints {
   /** Jobs for which `hasStarted` is true. */
   readonly started?: boolean;

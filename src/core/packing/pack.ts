@@ -58,8 +58,8 @@ export function packPages(state: State, pages: number, wanted: (job: Job) => boo
 }
 
 /**
- * A job may have been passed over while there was room, or have become packable without a change of its own: the
- * feature level has risen, or its last dependent is gone. So all pages are visited in rotation while room is short.
+ * A job may have been skipped while memory was plentiful, or have become packable without changing, because the feature
+ * level has risen or its last dependent is gone. So all pages are visited in rotation while memory is short.
  */
 function markOverlooked({ jobs, packing: { sweep }, time }: State): void {
   if (time < sweep.nextTime) return;

@@ -1,4 +1,5 @@
-// Says which jobs can be packed: those with one task that only waits, and whose object no index of the state holds.
+// Decides which jobs can be packed: waiting jobs with a single task, whose object is not referenced by any index of the
+// state.
 
 import { taskState } from "../../protocol/model.ts";
 import { isDormant, isLean } from "../columns.ts";
@@ -55,7 +56,7 @@ function isReferenced(state: State, job: Job): boolean {
   return residentNames.some((name) => job[name] !== undefined) || state.parking.due.has(job);
 }
 
-/** The phase of a row says what its deadlines are for. */
+/** A row's phase determines what its deadlines mean, so all timers of the job must be of one type. */
 function hasOneSortOfTimer(job: Job): boolean {
   const phase = phaseOf(job);
   // A blocked job has no timer, so only its ordered key may block it, and its turn must not have come.

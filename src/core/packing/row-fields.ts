@@ -1,4 +1,4 @@
-// Writes and reads the fields of a row that are more than one number: texts, steps, and what earlier attempts have left.
+// Writes and reads the variable-length fields of a row: strings, steps, and the history of earlier attempts.
 
 import { ByteWriter, type ByteReader } from "../../protocol/varint.ts";
 import { isDormant, ownColumns, runColumns, sumTask } from "../columns.ts";
@@ -143,7 +143,7 @@ function readList<T>(reader: ByteReader, readItem: (reader: ByteReader) => T): r
   return items;
 }
 
-/** A start reads millions of short strings, so there is one reusable array for each length. */
+/** A master reads millions of short strings at startup, so there is one reusable array for each length. */
 const shortUnits = Array.from({ length: 64 }, (_, length) => Array.from({ length }, () => 0));
 
 export function readText(reader: ByteReader): string {

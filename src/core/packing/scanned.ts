@@ -26,7 +26,7 @@ export function isReady(job: ScannedJob): boolean {
   return isPacked(job) ? job.phase === "ready" : (job.tasks.counts[taskState.ready] ?? 0) > 0;
 }
 
-/** It spares most rows the parsing of their rare fields. */
+/** Avoids parsing the rare fields of most rows. */
 export function retryOfJob(job: ScannedJob): string | null {
   return isPacked(job) && !job.mentions("retryOf") ? null : job.spec.retryOf;
 }
@@ -47,7 +47,10 @@ export function hashOfId(
 
 export type JobTest = (job: ScannedJob) => boolean;
 
-/** A fast test that spares a scan the decoding of most rows. A job that fails it lacks the text in both its ids. */
+/**
+ * A fast prefilter, so that a scan need not decode most rows. If it returns false, neither of the job's ids contains
+ * the text.
+ */
 export function mayMention(text: string): JobTest {
   return (job) => !isPacked(job) || job.mentions(text);
 }
@@ -57,7 +60,7 @@ export function mayHaveValue(value: string): JobTest {
   return mayMention(JSON.stringify(value));
 }
 
-/** The same for the value of a label. It spares an object the parsing of its labels too. */
+/** The same for the value of a label. It also avoids parsing the labels of unpacked jobs. */
 export function mayHaveLabel(value: string): JobTest {
   const json = JSON.stringify(value);
   return (job) => (isPacked(job) ? job.mentions(json) : job.labels.includes(json));

@@ -18,7 +18,7 @@ export interface Spill {
   readonly objectBytesMax: number;
 }
 
-/** For a state without a disk. By default, it gets only the jobs that wait long. */
+/** An in-memory spill for a state without a disk. By default, only jobs with long waits are packed into it. */
 export class MemorySpill implements Spill {
   readonly objectBytesMax: number;
   heldBytes = 0;

@@ -44,8 +44,8 @@ export function parkingEntry({ state, wall }: Turn, job: Job, refused: Refused):
 }
 
 /**
- * A full list drops code without workers first, which costs one more trial if that returns. Dropping live code would
- * cause a loop, so `upTo` then takes its place.
+ * When the list is full, code that no worker runs is dropped first, which costs one more trial if that code returns.
+ * Dropping live code would cause endless trials, so `upTo` then represents the dropped refusals.
  */
 function withRefusal(state: State, before: Refusals, refuser: Worker): Refusals {
   const by = [...new Set([...before.by, codeIdOf(refuser)])];

@@ -1,4 +1,4 @@
-// Finds the parked job that keeps a job from finishing until somebody acts, so that its caller can be told (Q34).
+// Finds the parked job that blocks a job until someone intervenes, so that the waiting caller can be notified (Q34).
 
 import { parentOf } from "../flows/families.ts";
 import { phaseOf } from "../jobs/phases.ts";

@@ -19,7 +19,7 @@ import type { CodeId, Parking, Refusals } from "./parking.ts";
 interface Candidate {
   readonly code: CodeId;
   readonly rank: number;
-  /** That of its newest worker. */
+  /** The start time of the newest worker that runs this code. */
   readonly startTime: number;
 }
 
@@ -65,7 +65,7 @@ function review(turn: Turn, job: Job, parking: Parking, live: readonly Candidate
   const mayTry = (task: number, one: Candidate) => isUntried(parking.byTask.get(task), one);
   const entry = { kind: "trialSet", v: 1, job: job.number } as const;
   if (job.gang) {
-    // Its members may go to any workers, so it waits until none of them has refused it.
+    // A gang's members may run on any workers, so the gang waits until no live code has refused it.
     if (parkedIn(job) === 0 || live.length === 0 || !live.every((one) => mayTry(0, one))) return 0;
     emit(turn, { ...entry, on: "", parked: [], woken: [...parking.byTask.keys()] });
     return job.tasks.count;
@@ -125,7 +125,10 @@ function candidatesFor(state: State, job: Job, time: number): Candidates {
   };
 }
 
-/** Since when the worker has run its code at most. A reload changes the version but not the process. */
+/**
+ * The earliest time since which the worker may have run its current code. A reload changes the version but not the
+ * process.
+ */
 export function startTimeOf(state: State, worker: Worker): number {
   return Math.max(1, worker.registeredTime, rankOn(state, worker));
 }

@@ -32,9 +32,10 @@ export function aheadDepth(state: State, job: Job): number {
   const measure = measureOf(job);
   const finished = measure.runCount + (job.cached?.[0] ?? 0);
   if (finished === 0 || !mayWait(state, job)) return 0;
-  // Only a small job is recalled if it waits for long, and a key must not be held by attempts that wait.
+  // Only small jobs are recalled after a long wait, and attempts that wait on a worker must not hold a concurrency key.
   if (measure === job && job.spec.concurrency !== null) return 0;
-  // Each assignment restarts the wait for a reservation (S4), so a job that keeps coming back stays.
+  // Each assignment restarts the wait for a reservation (S4), so a job that is recalled repeatedly is no longer sent
+  // ahead.
   if (measure !== job && job.attempts >= triesAheadMax * job.tasks.count) return 0;
   const micros = measure.runCount > 0 ? averageOf(measure) : reuseMicros;
   // The attempts of a shared slot may all begin together, and then none ends before this time has passed.
@@ -47,7 +48,7 @@ export function aheadDepth(state: State, job: Job): number {
 
 /** Whether the job's attempts may wait on a worker. They count toward the limit of their key meanwhile. */
 function mayWait(state: State, job: Job): boolean {
-  // An attempt that waits on its worker would start later than its rate has counted it.
+  // An attempt that waits on its worker would start later than the time at which its rate limit counted it.
   if (state.queues.get(job.spec.queue)?.pace || keyPaceOf(state, job)) return false;
   if (job.spec.batch ?? usesOf(state, job.spec)) return false;
   return job.spec.group === null && !job.spec.gang && !sleeps(job);
@@ -62,7 +63,10 @@ export function mayAssignAhead(state: State, job: Job): boolean {
   return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
 }
 
-/** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is pointless. */
+/**
+ * Whether the worker runs a short attempt whose end would make room for the job. Queuing behind long attempts is
+ * pointless.
+ */
 export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
   if (worker.hosted) return hasShortOnPermits(state, job, worker);
   if (hasShortAmong(state, job, worker, worker.alone)) return true;
@@ -151,10 +155,13 @@ function averageOf({ runMicros, runCount }: ReturnType<typeof measureOf>): numbe
 
 /** A message to a worker costs the leader about this much. */
 const messageMicros = 50;
-/** The run time per slot that makes an order worth its messages. */
+/** The minimum run time per slot that justifies the messaging cost of an order. */
 const orderMicros = 4_000;
 
-/** Whether the job's tasks are measured to take less time than a message. Spreading them thinly is a loss. */
+/**
+ * Whether the job's tasks are measured to take less time than a message. Spreading them over many workers costs more
+ * than it saves.
+ */
 export function isTiny(job: Job): boolean {
   const measure = measureOf(job);
   return measure.runCount > 0 && averageOf(measure) < messageMicros;
@@ -191,7 +198,7 @@ export function givesWay(
   worker: Worker,
   stuck: readonly TaskClass[],
 ): boolean {
-  // Such an attempt would stand in the way of the children that the sleeper waits for.
+  // Such an attempt would block the children that a sleeping task is waiting for.
   if (needsWhatSleepersKeep(state, job, worker)) return true;
   if (stuck.length === 0) return false;
   return stuck.slice(0, stuckClassesMax).some((other) => {
@@ -203,7 +210,7 @@ export function givesWay(
   });
 }
 
-/** Whether `first` gets onto the worker although `job` continues. A stream of small jobs never ends by itself. */
+/** Whether `first` can start on the worker even if `job` keeps being sent ahead. A stream of small jobs may never end. */
 function hasAlternative(state: State, job: Job, first: Job, worker: Worker): boolean {
   if (isShared(job) && job.shareKey === first.shareKey) return perSlotOf(job) === perSlotOf(first);
   if (isShared(job) || aheadDepth(state, first) === 0) return false;

@@ -1,8 +1,8 @@
 // Says whether any task is waiting for the room that an attempt occupies. If none is, the attempt's outcome need not be
 // committed immediately (L12), and a short wait need not end the attempt (Q5).
 //
-// The answer errs toward yes. It is no for a backlog that waits for a rate, a pause, another key or other permits, because
-// the end of this attempt would not start any of it.
+// The result errs toward true. It is false for a backlog that waits for a rate, a pause, another key or other permits,
+// because the end of this attempt would not start any of those tasks.
 
 import { permitsOf } from "../hosted/permits.ts";
 import { frontOf } from "../wait-queue.ts";

@@ -5,7 +5,10 @@ import type { Job, TaskClass } from "../state.ts";
 import { chooseWorker, mayTake, shapeOf, type Choice, type PlacementCapacity } from "./choose.ts";
 import { eligibleForRetry } from "./filters.ts";
 
-/** In order: a free worker that the task does not avoid, a free one that it has waited out, and a permit ahead. */
+/**
+ * Prefers a free worker that the task does not avoid, then a free worker whose avoidance period has expired, and then
+ * sending the task ahead.
+ */
 export function chooseForRetry(
   room: PlacementCapacity,
   job: Job,

@@ -446,7 +446,8 @@ function roomAheadOfPermits(
   job: Job,
   window: AheadWindow,
 ): number {
-  // A loss counts against attempts that are ahead too, so only a task's first loss may find it there (H7).
+  // A worker loss also counts against attempts that were sent ahead, so a task that is already a suspect is not sent
+  // ahead (H7).
   if (job.suspects || job.data !== null || !hasShortBefore(room.state, job, worker)) return 0;
   const { key, limit } = permitsOf(hosted, job);
   const byTime = (window.perSlot * limits.hostedAheadMs) / limits.aheadMs / perSlotOf(job);
@@ -466,7 +467,7 @@ function weightOf({ state }: PlacementCapacity, { spec }: Job): number {
 
 // ── reserving ────────────────────────────────────────────────────────────────────────────
 
-/** The suitable, unreserved worker with the most free capacity. On a hosted one, no task is larger than another. */
+/** The suitable, unreserved worker with the most free capacity. On a hosted worker, all tasks have the same size. */
 export function chooseReserved(
   room: PlacementCapacity,
   job: Job,

@@ -66,7 +66,7 @@ export class DataLocality {
     return local;
   }
 
-  /** A blob that every worker has makes none of them nearer, so it counts for none. */
+  /** A blob that every worker has gives no worker an advantage, so it is ignored. */
   #holdersOf(hash: string): readonly WorkerNumber[] {
     const known = this.#holders.get(hash);
     if (known) return known;

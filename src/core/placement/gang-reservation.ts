@@ -28,7 +28,7 @@ export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number
   }
   const { starved, nextAt } = starvedGangs(turn);
   const workers = [...state.workers.values()].filter(({ number }) => !resting.has(number));
-  /** Class → the room that its gangs found. A younger gang finds no more. */
+  /** Class → the capacity that its gangs found. A younger gang of that class cannot find more. */
   const found = new Map<string, number>();
   let checks = checksMax;
   for (const job of starved) {
@@ -76,7 +76,7 @@ function starvedGangs({ state, time }: Turn): { starved: Job[]; nextAt: number }
   return { starved, nextAt };
 }
 
-/** Whether placement would look at the gang now, and its limits could ever let it start. */
+/** Whether placement would consider the gang now, and its limits could ever let it start. */
 function isNext(state: State, job: Job): boolean {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   if (job.stopping !== null || queueRoom(queue) === 0) return false;
@@ -92,7 +92,7 @@ function mayTake(state: State, job: Job, worker: Worker): boolean {
   return other.priority === job.spec.priority && other.headSince > gangOf(job).since;
 }
 
-/** How many of the job's tasks may start without using what the gang that reserves needs of its queue and key. */
+/** How many of the job's tasks may start without using the queue and key capacity that the reserving gang needs. */
 export function roomBesideGang(state: State, job: Job): number {
   let room = Number.MAX_SAFE_INTEGER;
   if (state.gangs.reserving === 0 || state.gangs.reserving === job.number) return room;
@@ -101,7 +101,7 @@ export function roomBesideGang(state: State, job: Job): number {
   if (spec.priority > holder.spec.priority || spec.childOf?.keeps === true) return room;
   const sharesQueue = spec.queue === holder.spec.queue;
   const sharesKey = spec.concurrency?.key === holder.spec.concurrency?.key;
-  // Each start would put off the moment from which the rate allows the gang.
+  // Each start would postpone the time at which the rate limit allows the gang to start.
   if (sharesQueue && state.queues.get(spec.queue)?.settings.rate) return 0;
   if (sharesKey && keyPaceOf(state, job)) return 0;
   for (const { of, limit, running } of allowancesOf(state, holder)) {

@@ -56,7 +56,7 @@ function membersMax({ total }: Worker): number {
   return Math.max(limits.membersPerWorkerMax, Math.floor((total.get("cpu") ?? 0) / 1_000));
 }
 
-/** Returns room for exactly the gang's size, in the order of ranks. The berths must have that much in all. */
+/** Returns room for exactly the gang's size, in rank order. The given shares must add up to at least that size. */
 export function chooseBerths(job: Job, all: readonly WorkerShare[]): readonly WorkerShare[] {
   const size = job.tasks.count;
   const narrow = (berths: readonly WorkerShare[], isGood: (worker: Worker) => boolean) => {
@@ -85,7 +85,9 @@ function zonesOf(berths: readonly WorkerShare[]): WorkerShare[][] {
   return [...zones.values()];
 }
 
-/** Takes the largest berths first. The last one is the smallest that is enough, which leaves large gaps whole. */
+/**
+ * Takes the largest shares first. For the remainder it takes the smallest share that is enough, to limit fragmentation.
+ */
 function fewest(berths: readonly WorkerShare[], size: number): WorkerShare[] {
   const sorted = berths.toSorted((a, b) => b.count - a.count || a.worker.number - b.worker.number);
   const chosen: WorkerShare[] = [];
@@ -111,7 +113,10 @@ export interface Allowance {
   readonly running: number;
 }
 
-/** The limits of the job's queue and key. Rates are not among them: a gang starts whole, and pays afterwards. */
+/**
+ * The limits of the job's queue and key. Rates are excluded: all members start together, and later starts wait longer
+ * to compensate.
+ */
 export function allowancesOf(state: State, { spec }: Job): Allowance[] {
   const queue = present(state.queues.get(spec.queue), `queue ${spec.queue}`);
   const { runningMax: limit } = queue.settings;

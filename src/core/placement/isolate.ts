@@ -63,7 +63,7 @@ class Isolator {
   readonly #turn: Turn;
   readonly #resting: ReadonlySet<number>;
   readonly #groups = new Map<Worker, Group>();
-  /** Suspects that are like one that found no worker need no search. */
+  /** Once a suspect has found no worker, similar suspects skip the search. */
   readonly #stuck = new Set<string>();
 
   constructor(turn: Turn, resting: ReadonlySet<number>) {

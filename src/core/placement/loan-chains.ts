@@ -1,5 +1,6 @@
-// A borrower may wait and lend in turn, and each link of such a chain keeps its process and memory (F15). If all chains
-// grew at once, they would use up what a worker allows before any of them could finish. So the last of it is kept for one.
+// A borrower may itself wait and lend its permit, and each link of such a chain keeps its process and memory (F15). If
+// all chains grew at the same time, they would exhaust the worker before any of them could finish. So the worker's last
+// capacity, its headroom, is reserved for a single chain.
 
 import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import { limits } from "../../protocol/limits.ts";

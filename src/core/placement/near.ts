@@ -33,7 +33,7 @@ interface Task {
   readonly task: number;
 }
 
-/** The first ready task of a class, and what is needed to place it or one behind it. */
+/** The first ready task of a class, and the context needed to place that task or a later one. */
 export interface Head extends Task {
   readonly room: PlacementCapacity;
   readonly nearness: DataLocality;
@@ -68,7 +68,7 @@ export function chooseNear(head: Head): (Choice & Task) | undefined {
     : search(head, isFree);
 }
 
-/** The usual case need not check all workers: one that is nearest to the first task can take it. */
+/** A fast path that avoids checking all workers: a worker that is nearest to the first task's data can take that task. */
 function nearTaker(head: Head, bestFree: Worker | undefined): Choice | undefined {
   const { room, nearness, job, task, own } = head;
   if (hasHistory(job, task)) return undefined;
@@ -150,10 +150,10 @@ function busyTakers({ room, job, task, stuck }: Head, workers: readonly Worker[]
     .toSorted((a, b) => b.count - a.count);
 }
 
-/** A task or job is passed only by those whose number is less than this much higher, so none starves. */
+/** A task or job can be overtaken only by those whose number is higher by less than this, so that none starves. */
 const passedMax = 1_024;
 
-/** The head, and the ready tasks that may pass it. */
+/** The head, and the ready tasks that may overtake it. */
 function* firstTasks(head: Head, ofOtherJobs: boolean): Generator<Task> {
   if (hasHistory(head.job, head.task)) return yield head;
   let left: number = limits.headTasksMax;
@@ -215,7 +215,10 @@ function mostAmong(local: LocalBytes, workers: Pick<ReadonlySet<number>, "has">)
   return most;
 }
 
-/** Tasks that return blobs go out in short runs, so that every worker is near some first tasks of a paired job. */
+/**
+ * Tasks that return blobs are assigned in short runs, so that every worker has the data for some early tasks of a
+ * paired job.
+ */
 const makersPerRun = 2;
 
 /** How many tasks go along with the pair's, because their data is in the same locations. */

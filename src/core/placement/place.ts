@@ -289,7 +289,10 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
   return 0;
 }
 
-/** Whether it has a key, and neither data nor a past that could make other workers suit it than the rest of its class. */
+/**
+ * Whether the job differs from the rest of its class only by its key. It has no data or attempt history that could make
+ * other workers suitable.
+ */
 function isOnlyKeyed(job: ScannedJob): boolean {
   if (job.kind.spec.concurrency === null) return false;
   if (isPacked(job)) return true;

@@ -53,7 +53,7 @@ export function queueCursors(
   return new Heap(cursors, goesBefore);
 }
 
-/** Puts the line back into the heap. With `isDone`, its most urgent class is removed first. */
+/** Puts the queue's cursor back into the heap. With `isDone`, its most urgent class is removed first. */
 export function requeue(
   cursors: Heap<QueueCursor>,
   totals: TotalAmounts,

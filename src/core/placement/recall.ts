@@ -37,7 +37,7 @@ export interface Recalled {
   readonly recheckAt: number;
 }
 
-/** A recall takes two commits and records every attempt, so a shorter backlog is done sooner where it is. */
+/** A recall takes two commits and records every attempt, so a shorter backlog finishes sooner on its current worker. */
 const backlogMicrosMin = 20_000;
 
 /** How often to check whether a retry that was sent ahead may go to an idle worker that it has avoided. */
@@ -87,7 +87,10 @@ function recallPaused(state: State, worker: Worker, recalls: Recall[]): boolean 
   return recalls.length > before;
 }
 
-/** Something on the worker has turned out long. Its small jobs can start on any other that frees a slot. */
+/**
+ * Recalls small jobs from a worker on which an attempt is taking long. They can start on any other worker that frees a
+ * slot.
+ */
 function recallSmall(state: State, worker: Worker, recalls: Recall[]): void {
   worker.ends.stalled = true;
   for (const { job, count } of worker.ahead) {
@@ -130,7 +133,7 @@ function overdueMs(worker: Worker, { tasks }: Job): number {
   return Math.max(limits.aheadMs, Math.floor(worker.assignedElsewhere / outcomesPerMs));
 }
 
-/** Recalls attempts that are in the way of higher-priority tasks in the same queue. Long ones yield to more. */
+/** Recalls attempts that block higher-priority tasks in the same queue. Long attempts yield in more cases. */
 function makeWay(
   state: State,
   stuck: readonly TaskClass[],
@@ -242,7 +245,7 @@ function couldHelp({ state, time }: Turn, job: Job, busy: Worker, helper: Worker
   return !job.retries || !barOf(state, job, lastSent(job, busy), helper, time);
 }
 
-/** The task that a recall takes first. If it avoids the helper, it would only come back. */
+/** The task that a recall takes first. If that task avoids the helper, it would only be sent back to the same worker. */
 function lastSent({ number, tasks }: Job, worker: Worker): number {
   for (const { job, first, count } of worker.ranges.toReversed()) {
     for (let task = first + count - 1; job === number && task >= first; task--) {

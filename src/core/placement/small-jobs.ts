@@ -6,16 +6,16 @@ import { taskState } from "../../protocol/model.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import type { Job, Kind, State, Worker } from "../state.ts";
 
-/** A larger job soon measures itself, and its tasks often differ from those of earlier jobs. */
+/** A larger job soon has its own measured run time, and its tasks often differ from those of earlier jobs. */
 const smallTasksMax = 64;
-/** Fewer runs say too little, and so few jobs gain nothing from being sent ahead. */
+/** Fewer runs are too small a sample, and so few jobs gain nothing from being sent ahead. */
 const kindRunsMin = 16;
 
 /** Whether the job is measured by its kind. A job's own runs count once they prove four times slower. */
 export function goesByKind(job: Job): boolean {
   const { kind } = job;
   if (job.tasks.count > smallTasksMax || kind.runCount < kindRunsMin || kind.sleeps) return false;
-  // A queue timeout ends at the first assignment, so an attempt would wait on its worker without one.
+  // A queue timeout ends at the first assignment, so it would not cover the time that an attempt waits on its worker.
   if (job.spec.timeouts.queuedMs > 0 || job.runCount >= kind.runCount) return false;
   return job.runCount === 0 || job.runMicros * kind.runCount <= 4 * kind.runMicros * job.runCount;
 }
@@ -36,12 +36,12 @@ export function noteEnds({ ends }: Worker, time: number, count: number): void {
   ends.stalled = false;
 }
 
-/** The window of a worker that has ended nothing lately. */
+/** The window of a worker on which no attempt has ended recently. */
 const windowMin = 64;
 
 /**
- * How many attempts of small jobs the worker may have ahead. A run time leaves out what a job costs around its
- * code, and a busy machine. So the window also follows what the worker has really ended lately.
+ * How many attempts of small jobs may be sent ahead to the worker. The measured run time excludes per-job overhead and
+ * load on the machine, so the window also follows the worker's recent throughput.
  */
 export function smallWindow({ ends }: Worker, time: number): number {
   if (ends.stalled) return 0;

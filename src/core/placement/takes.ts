@@ -27,7 +27,10 @@ export function anyIsSelective(workers: readonly Worker[]): boolean {
   return workers.some(({ info, hosted }) => info.takes !== undefined || hosted !== null);
 }
 
-/** Equal for classes that suit the same workers. Among choosy workers, equal needs are not enough for that. */
+/**
+ * A key that is equal for classes that suit the same workers. If any worker is selective, the key includes queue and
+ * priority.
+ */
 export function shapeAmong(isSelective: boolean, { shape, queue, priority }: TaskClass): string {
   return isSelective ? `${priority} ${queue} ${shape}` : shape;
 }

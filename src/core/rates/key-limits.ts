@@ -103,7 +103,9 @@ function addClaim(state: State, use: KeyUse, spec: JobSettings, own: Concurrency
   else use.claims = use.claims?.concat(claim) ?? [claim];
 }
 
-/** A job keeps what it does not specify. A retry repeats old settings, so it raises nothing. */
+/**
+ * A setting that the new job omits keeps its previous value. A retry repeats old settings, so it never raises a limit.
+ */
 function renewed(before: Limits, own: Limits, { retryOf }: JobSettings): Limits {
   if (retryOf !== null) return stricter(before, own);
   const limit = own.limit === anyNumber && own.rate ? before.limit : own.limit;

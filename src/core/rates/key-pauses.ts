@@ -22,7 +22,7 @@ export function pauseOf({ keyPauses, queues }: State, { spec }: Job): KeyPause |
   return ofQueue && ofQueue.until > (ofKey?.until ?? 0) ? ofQueue : ofKey;
 }
 
-/** A pause only grows. The answers to calls that ran at the same time come in any order. */
+/** A pause is only ever extended, because the responses to concurrent calls arrive in any order. */
 export function pauseKey(turn: Turn, job: Job, ms: number): void {
   const { state, time } = turn;
   const { concurrency, queue } = job.spec;

@@ -1,13 +1,15 @@
-// What the state remembers of a rate, which is the moment from which the next start is free, and of a key's limits.
+// The stored state of rate limits, which is the earliest time of the next start, and of the limits of concurrency keys.
 
 import type { Rate } from "../../protocol/model.ts";
 
 export interface Pace {
   rate: Rate;
-  /** The moment is `freeAt + rest / rate.count` in cluster time. The fraction keeps 7/1s from drifting. */
+  /**
+   * The next start is allowed at the cluster time `freeAt + rest / rate.count`. The fraction keeps 7/1s from drifting.
+   */
   freeAt: number;
   rest: number;
-  /** Derived: the moment has not come, and a timer waits for it. */
+  /** Derived: the next start is not allowed yet, and a timer is set for that time. */
   waits: boolean;
 }
 
@@ -16,7 +18,7 @@ export interface KeyPace extends Pace {
   jobs: number;
 }
 
-/** What one task asks of a concurrency key. */
+/** The limit and the rate that one task requests for a concurrency key. */
 export interface KeyClaim {
   readonly task: string;
   /** Its unfinished jobs with the key. */
@@ -39,7 +41,7 @@ export type StoredPace = readonly [
   jobs?: number,
 ];
 
-/** The next start of a queue or key is free, or the rate of a key can be forgotten. */
+/** Fires when a queue or key may start its next task, or when the rate of a key can be forgotten. */
 export interface RateTimer {
   readonly at: number;
   readonly kind: "rate";

@@ -1,6 +1,6 @@
-// The arithmetic of a rate (S7), known as the generic cell rate algorithm. Each start uses up one moment, and
-// moments lie at least one interval, `perMs / count`, apart. A start may come up to `rateStepMs` after its
-// moment, so a leader that wakes late loses nothing. Older moments lapse, so a pause saves nothing up.
+// The arithmetic of a rate (S7), known as the generic cell rate algorithm. Each start consumes one scheduled time,
+// and those times are at least one interval, `perMs / count`, apart. A start may happen up to `rateStepMs` after its
+// scheduled time, so a leader that wakes late loses no throughput. Older times expire, so a pause allows no burst.
 //
 // Fractions of a millisecond are counted in units of `1 / count`. An interval is then exactly `perMs` units.
 
@@ -8,14 +8,14 @@ import { limits } from "../../protocol/limits.ts";
 import type { Rate } from "../../protocol/model.ts";
 import type { Pace } from "./pace-state.ts";
 
-/** The moment of a rate under which nothing has started. It has lapsed even at time 0. */
+/** The initial `freeAt` of a rate under which nothing has started. It has expired even at time 0. */
 const unused = -limits.rateStepMs;
 
 export function makePace(rate: Rate): Pace {
   return { rate, freeAt: unused, rest: 0, waits: false };
 }
 
-/** The first time at which a start is free. */
+/** The earliest time at which a start is allowed. */
 export function nextStartAt({ freeAt, rest }: Pace): number {
   return rest === 0 ? freeAt : freeAt + 1;
 }
@@ -25,7 +25,7 @@ export function lapsesAt(pace: Pace): number {
   return nextStartAt(pace) + limits.rateStepMs;
 }
 
-/** How many starts are free at `time`. */
+/** How many starts are allowed at `time`. */
 export function freeStarts(pace: Pace, time: number): number {
   if (time >= lapsesAt(pace)) return startsPerStep(pace.rate);
   if (time < nextStartAt(pace)) return 0;
@@ -33,7 +33,7 @@ export function freeStarts(pace: Pace, time: number): number {
   return Math.floor(((time - pace.freeAt) * count - pace.rest) / perMs) + 1;
 }
 
-/** Uses up the moments of `starts` starts. A gang takes more than are free, and the next start waits longer. */
+/** Advances the pace by `starts` starts. A gang may take more than are allowed, and the next start then waits longer. */
 export function useStarts(pace: Pace, time: number, starts: number): void {
   if (time < lapsesAt(pace)) return move(pace, starts);
   pace.freeAt = time;
@@ -62,7 +62,7 @@ function startsPerStep({ count, perMs }: Rate): number {
   return Math.ceil((limits.rateStepMs * count) / perMs);
 }
 
-/** Moves the moment by whole intervals, also backwards. */
+/** Moves the time of the next start by a number of intervals, which may be negative. */
 function move(pace: Pace, intervals: number): void {
   const { count, perMs } = pace.rate;
   const units = pace.rest + intervals * perMs;

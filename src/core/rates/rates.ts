@@ -1,8 +1,8 @@
-// Keeps the rates of queues and concurrency keys (S7). Only starts move a rate's moment, so every master has it.
+// Keeps the rates of queues and concurrency keys (S7). Only starts advance a rate, so all masters agree on it.
 //
 // - While `waits` is set, placement treats the queue or key as full, and a timer is due at the next start.
 // - key-limits.ts chooses the rate of a key. It holds for all jobs of the key, until those that name
-//   one have ended. The moment stays until it has lapsed, or one short job after the other would evade the rate.
+//   one have ended. Its state is kept until it expires. Otherwise a series of short jobs would evade the rate.
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec, Rate } from "../../protocol/model.ts";
@@ -98,7 +98,7 @@ export function fireRate(turn: Turn, { of, name, at }: RateTimer): void {
   if (pace?.jobs === 0 && time >= lapsesAt(pace)) {
     emit(turn, { kind: "keysForgotten", v: 2, clients: [], userKeys: [], rateKeys: [name] });
   } else if (pace) {
-    // Whatever moved the moment has added a timer for it.
+    // Whatever postponed the next start has added a timer for the new time.
     if (at >= nextStartAt(pace)) watchKey(state, name, time);
   } else if (of === "queue") {
     const queue = present(state.queues.get(name), `queue ${name}`);

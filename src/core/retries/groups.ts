@@ -33,7 +33,8 @@ function groupOf(job: Job, task: number): string {
   const retry = retryOf(job, task);
   if (!retry) return "";
   const workers = retry.failedOn.toSorted((a, b) => a - b);
-  // Only the latest counts, which bounds the number of groups. A task that returns early to another loses no attempt.
+  // Only the latest worker with a load error counts, which bounds the number of groups. A task that returns early to
+  // another such worker loses no attempt.
   const unable = retry.unableOn ? `!${retry.unableOn.at(-1)}` : "";
   return `${workers.join()}${unable}/${retry.repeats % groupsPerSet}${isSuspect(job, task) ? "?" : ""}`;
 }

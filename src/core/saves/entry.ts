@@ -1,4 +1,4 @@
-// The state and the entry of saves: values that a task leaves for its next attempt (R8).
+// The state and the journal entry for saves, which are the checkpoints that a task leaves for its next attempt (R8).
 
 import type { JobNumber, PayloadHash, TaskNumber } from "../../protocol/ids.ts";
 

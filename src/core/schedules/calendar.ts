@@ -1,5 +1,5 @@
-// The core knows neither cron expressions nor time zones. The leader lends it a calendar with each request, and
-// the entries record the times that came of it. So a replay never depends on a machine's table of time zones.
+// The core knows neither cron expressions nor time zones. The leader passes it a calendar with each request, and the
+// entries record the computed times. So a replay never depends on a machine's time zone database.
 
 import type { Timing } from "./schedule.ts";
 

@@ -1,6 +1,6 @@
-// Makes the runs of schedules. The leader only says that it may be time. The decision looks at the state and at
-// the time of its turn, and appends the job and the schedule's next time in one batch. So a request that comes
-// early, late or twice does no harm, and each run happens once, whoever leads (C1).
+// Creates the runs of schedules. The leader's request only says that a run may be due. The decision reads the state and
+// the turn's time, and appends the job and the schedule's next time in one batch. So an early, late or duplicate
+// request is harmless, and each run happens once, whichever master leads (C1).
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -83,8 +83,8 @@ export function needsFiring(state: State, schedule: Schedule, wall: number): boo
 }
 
 /**
- * `wall` is the latest time that has come. Earlier ones make no runs of their own (C3). A refusal for lack of capacity
- * is returned, and leaves the run due.
+ * `wall` is the latest time that is due. Earlier missed times get no runs of their own (C3). A refusal for lack of
+ * capacity is returned, and leaves the run due.
  */
 function runOrSkip(
   turn: Turn,
@@ -114,8 +114,8 @@ function runOrSkip(
 }
 
 /**
- * With `follow`, the last run if it waits only for its turn. It keeps its place. If each new run replaced it at
- * the end of the queue, a backlog that is longer than the interval would let none of them start.
+ * With `follow`, returns the last run if it is only waiting in its queue. That run keeps its position. If each new run
+ * replaced it at the end of the queue, a backlog longer than the interval would keep all runs from starting.
  */
 function queuedRun(state: State, { settings, last, setWall }: Schedule): Job | undefined {
   const job = state.jobs.get(state.jobNumbers.get(last?.job ?? "") ?? 0);
@@ -132,8 +132,8 @@ export interface RunScheduleRequest extends ScheduleRequest, NewRun {
 }
 
 /**
- * Makes a run outside the plan, also during a pause. A run for another time than now ignores `overlap`.
- * Otherwise the runs of somebody who makes up for a month would replace each other.
+ * Creates a manual run, even during a pause. A run for a time other than now ignores `overlap`. Otherwise the runs of a
+ * month's backfill would replace each other.
  */
 export function runSchedule(turn: Turn, request: RunScheduleRequest): Submitted {
   const known = request.key && findKey(turn.state, request.key);
@@ -179,7 +179,10 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   return refusal ?? submit(turn, request);
 }
 
-/** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */
+/**
+ * A schedule never has more permissions than its owner. Otherwise revoking a user's tokens would not lock that user
+ * out.
+ */
 export function checkSubmitter(
   { state, wall }: Pick<Turn, "state" | "wall">,
   by: string,

@@ -31,7 +31,7 @@ export function stallOf({ time }: State, schedule: Schedule): Outstanding | unde
     : undefined;
 }
 
-/** How long a run may take where the usual duration of an attempt is no guide. */
+/** How long a run may take if the usual duration of an attempt cannot be used as an estimate. */
 export function runAllowanceMs({ longestRun }: Schedule): number {
   return slack * (longestRun?.ms ?? 0);
 }

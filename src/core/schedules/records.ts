@@ -46,7 +46,10 @@ function set(state: State, name: string, change: SetChange, effects: Effect[]): 
   putSchedule(state, withCount(schedule, before), effects);
 }
 
-/** The count of runs outlasts new code, or a program that sets its schedule at each start would never end it. */
+/**
+ * The run count survives a change of code. Otherwise a schedule that a program sets at each start would never reach its
+ * limit.
+ */
 function withCount({ runs = 0, ...schedule }: Schedule, before: Schedule | undefined): Schedule {
   const { settings } = schedule;
   if (!settings.bounds?.runsMax) return schedule;

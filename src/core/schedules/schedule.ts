@@ -23,7 +23,10 @@ export interface ScheduleSettings {
   readonly missed: "last" | "none";
   readonly overlap: Overlap | "allow";
   readonly spec: JobSpec;
-  /** Set for a task by name. Each run builds its spec from these, and `spec` is only that of the time of setting. */
+  /**
+   * Set for a named task. Each run builds its spec from these options, and `spec` only shows the result at the time
+   * when the schedule was set.
+   */
   readonly given?: GivenOptions;
   /** The inputs of each run, as one part. */
   readonly input: {
@@ -92,7 +95,7 @@ export interface Outstanding {
 
 export interface Run {
   readonly job: JobId;
-  /** The time that was meant. */
+  /** The time for which the run was scheduled. */
   readonly wall: number;
   readonly ended: "" | EndState;
 }
@@ -131,7 +134,7 @@ export interface ScheduleChanged<Key> {
   readonly key: Key | null;
 }
 
-/** A schedule has come due. The job of its run stands before this entry, in the same batch. */
+/** A schedule has come due. The entry that creates the run's job precedes this entry in the same batch. */
 export interface ScheduleFired {
   readonly kind: "scheduleFired";
   readonly v: 1 | 2;

@@ -127,7 +127,7 @@ function replicaReason({ record }: Service, replica: Replica, time: number): str
   return `${where} is draining${gone}. It will stop when its calls have finished, or in ${left}.`;
 }
 
-/** The newest version is worth a sentence if it did not make it, until something else is deployed. */
+/** Explains why the newest version failed, if it did, until another version is deployed. */
 function failureReason({ record }: Service): string[] {
   const { number, failure } = record.versions.at(-1) ?? {};
   if (!failure || record.next !== 0 || record.removed) return [];

@@ -16,7 +16,7 @@ import { isComplete } from "./status.ts";
 
 type Options = Pick<PlaceOptions, "tasksMax" | "resting">;
 
-/** Room comes when any task ends. Looking for it at every such turn would slow the tasks down. */
+/** Any task that ends may free capacity. Checking for room in every such turn would slow the tasks down. */
 const roomPollMs = 100;
 /** One decision can make the next one due, as when a promotion frees a version. Few such chains are longer. */
 const roundsMax = 4;
@@ -86,7 +86,7 @@ class Deadlines {
   }
 }
 
-/** Stops the replicas whose calls have had their time (V8), and frees the tasks of those that have stopped. */
+/** Stops the replicas whose grace period for calls has expired (V8), and frees the tasks of those that have stopped. */
 function finishLeaving(turn: Turn, service: Service, deadlines: Deadlines): void {
   for (const { job, task, attempt, state, record, since } of replicasOf(turn.state, service)) {
     const replica = { job: job.number, task, attempt };
@@ -101,7 +101,7 @@ function finishLeaving(turn: Turn, service: Service, deadlines: Deadlines): void
   }
 }
 
-/** Replaces one sick replica at a time, and each one later than the one before it (V9). */
+/** Replaces one unhealthy replica at a time, with a growing delay between replacements (V9). */
 function replaceSick(turn: Turn, service: Service, deadlines: Deadlines): void {
   const { record } = service;
   const replicas = replicasOf(turn.state, service);
@@ -133,7 +133,7 @@ function judgeNext(turn: Turn, service: Service, deadlines: Deadlines): void {
   const own = all.filter(({ version }) => version === record.next);
   if (isComplete(turn.state, service, all)) {
     const since = record.completeSince < 0 ? turn.time : record.completeSince;
-    // A first version has nothing to go back to. Giving it up would only turn a crash into an outage.
+    // A first version has nothing to roll back to. Abandoning it would only turn a crash into an outage.
     if (record.current === 0 || deadlines.isPast(since + limits.versionProvenMs)) {
       promoteNext(turn, service);
     } else if (since !== record.completeSince) {

@@ -1,5 +1,5 @@
-// Decides what follows when the attempt of a replica is over. Its task never gets an outcome (V6). It starts
-// again, later each time if it keeps ending (V7), and a new version that keeps ending has failed (V2).
+// Decides what happens when a replica's attempt ends. The replica's task never gets an outcome (V6). It restarts, with
+// a growing backoff if it keeps exiting (V7). A new version whose replicas keep exiting has failed (V2).
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons, isFailedBuild, type EndReason } from "../../protocol/model.ts";
@@ -98,7 +98,7 @@ function countAgainstNext(
   } else setRecord(turn, { ...service.record, nextEnds, completeSince: -1 }, { kind: "noted" });
 }
 
-/** An installer names the cause some lines before its end. */
+/** An installer prints the cause of a failure a few lines before the end of its output. */
 const buildLinesMax = 8;
 
 function buildFailureText(reason: EndReason, error: Uint8Array): string {
@@ -116,7 +116,7 @@ export function lastOutput(reason: EndReason, error: Uint8Array): string {
   const isOwnExit = reason === endReasons.exit || reason === endReasons.crashed;
   const lines = linesOf(isOwnExit ? tail : undefined);
   const [headline] = linesOf(message);
-  // What a program printed last says nothing about why somebody killed it.
+  // If a signal killed the program, its last output does not explain why.
   const printed = /\bSIG[A-Z]+\b/.test(headline ?? "") ? undefined : lines.at(-1);
   const line = lines.findLast((one) => errorLine.test(one)) ?? printed ?? headline ?? reason.text;
   return shortened(line);

@@ -51,7 +51,10 @@ export function replicasOf(state: State, service: Service): Replica[] {
   return replicas;
 }
 
-/** Replicas that took calls when their worker was lost. They may still do so, without the leader's knowledge (G1). */
+/**
+ * Replicas that were accepting calls when their worker was lost. They may still be serving, although the leader cannot
+ * reach them (G1).
+ */
 export function lastResortsOf(state: State, service: Service): ReplicaRecord[] {
   return [...service.replicas.values()].filter((record) => {
     const job = state.jobs.get(record.job);

@@ -56,12 +56,12 @@ function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[
     const isTaken = other !== undefined && other !== own && other.queue === own?.queue;
     return !isTaken && isSuitable(state, job, worker);
   });
-  // The worker that is reserved already goes first, or the choice would change with each task that ends.
+  // Prefer the worker that is already reserved. Otherwise the choice would change whenever a task ends.
   const workers = suitable.toSorted(
     (a, b) => Number(b.number === own?.reserved) - Number(a.number === own?.reserved),
   );
   const find = (replicasGo: boolean, tasksGo: boolean) => {
-    // Tasks end some time, whereas the replicas of other services do not.
+    // Tasks end eventually, whereas the replicas of other services do not.
     const goes = (other: Job) => tasksGo && !other.spec.serves;
     return workers
       .map((worker) => ({ worker, replicas: replicasGo ? givingWay(job, all, worker) : [] }))
@@ -69,7 +69,8 @@ function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[
   };
   const found = find(true, false) ?? find(false, true) ?? find(true, true);
   reserve(turn, job, found?.worker.number ?? 0);
-  // One old replica makes room at a time, and the next waits until the new one in that room is ready.
+  // Only one old replica is stopped at a time. The next is stopped once the new replica that took its capacity is
+  // ready.
   const isInProgress = (one: Replica) =>
     isLeaving(one) || (one.job === job && one.state === "starting");
   if (found && !all.some(isInProgress)) {
@@ -89,7 +90,7 @@ function givingWay(job: Job, all: readonly Replica[], worker: Worker): Replica[]
   return here.filter((one) => one !== last);
 }
 
-/** Takes the worker from a class of tasks, if it must. Worker 0 gives the reservation up. */
+/** Reserves the worker, and takes it over from a class of tasks if necessary. Worker 0 releases the reservation. */
 function reserve(turn: Turn, job: Job, worker: number): void {
   const { classes, reserved } = turn.state;
   if (classes.get(job.classKey)?.reserved === worker) return;

@@ -22,7 +22,7 @@ export function scaleReplicas(turn: Turn, service: Service): void {
   if (target) startMissing(turn, service, target);
 }
 
-/** Takes a replica out of service. Only one that gateways know must wait for its calls to end (V8). */
+/** Takes a replica out of service. It must wait for its calls to end only if gateways know about it (V8). */
 export function dismiss(turn: Turn, replica: Replica): void {
   const { job, task, attempt } = replica;
   const to = takesCalls(replica) ? "leaving" : replica.state === "waiting" ? "free" : "stopping";
@@ -34,7 +34,7 @@ function goalOf(state: State, service: Service, job: Job, own: readonly Replica[
   const { next, replicas } = service.record;
   const { wanted } = replicas;
   const serving = own.filter(takesCalls).length;
-  // A new version proves itself with one replica, even if the service sleeps (V1).
+  // A new version is verified with one replica, even if the service is scaled to zero (V1).
   if (next !== 0) return serving === 0 ? 1 : Math.max(1, wanted);
   const moves = serving === wanted && !servesOf(job).stopFirst && isLopsided(state, job, own);
   return moves ? wanted + 1 : wanted;
@@ -66,7 +66,7 @@ function surplusOf(
   ];
 }
 
-/** The outgoing replicas that others have taken over from. A sick replica cannot take over from a healthy one. */
+/** The outgoing replicas that have been replaced. An unhealthy replica cannot replace a healthy one. */
 function relieved(
   outgoing: readonly Replica[],
   serving: readonly Replica[],
@@ -80,7 +80,7 @@ function relieved(
   ];
 }
 
-/** The `count` replicas that are missed least. */
+/** Chooses the `count` replicas whose removal does the least harm. */
 export function choose(
   from: readonly Replica[],
   count: number,
@@ -116,7 +116,7 @@ function startMissing(turn: Turn, service: Service, target: Version): void {
   const missing = goalOf(state, service, job, own) - own.length;
   const added = Math.max(0, Math.min(missing, most - staying.length));
   want(turn, job, added);
-  // While a new version has not shown that it works, the current one makes up the number.
+  // Until a new version has been verified, the current version supplies the remaining replicas.
   const current = versionOf(service, service.record.current);
   if (!current || current === target || clearsTheWay(state, service, job, all)) return;
   want(turn, jobOf(state, current), wanted - staying.length - added);

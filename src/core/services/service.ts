@@ -1,5 +1,5 @@
-// What the state holds of a service. Each version is an open job, and each replica is a task of that job, so
-// the job's columns say where a replica runs. This file has the rest.
+// The state of a service. Each version is an open job, and each replica is a task of that job, so the job's columns
+// record where a replica runs. This file defines the remaining state.
 
 import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 import type {
@@ -10,13 +10,13 @@ import type {
 
 export interface Service {
   record: ServiceRecord;
-  /** By `replicaKey`. A task that is free, or that nobody has said anything about, has none. */
+  /** By `replicaKey`. A task has no record if it is unused, or if nothing has been reported about it. */
   readonly replicas: Map<string, ReplicaRecord>;
-  /** Derived: when the leader of this term must look at the service again. */
+  /** Derived: when the leader of this term must reconcile the service again. */
   due: { readonly term: number; readonly time: number };
 }
 
-/** What is wanted. A `serviceSet` entry replaces it as a whole. */
+/** The desired state. A `serviceSet` entry replaces the entire record. */
 export interface ServiceRecord {
   readonly name: string;
   readonly namespace: string;
@@ -30,13 +30,13 @@ export interface ServiceRecord {
   readonly next: number;
   /** The cluster time since which all replicas of `next` that fit have been ready, or -1. */
   readonly completeSince: number;
-  /** How often replicas of `next` have ended by themselves. */
+  /** How often replicas of `next` have exited unexpectedly. */
   readonly nextEnds: number;
   readonly replicas: { readonly min: number; readonly max: number; readonly wanted: number };
   readonly routes: readonly ServiceRoute[];
   /** How many sick replicas were replaced in a row, and the cluster time of the last. */
   readonly replaced: { readonly count: number; readonly time: number };
-  /** Its replicas are leaving, and then the record goes. */
+  /** The service is being removed. The record is deleted once its replicas have stopped. */
   readonly removed: boolean;
 }
 
@@ -74,7 +74,7 @@ export interface ReplicaRecord {
   readonly readyTime: number;
   readonly readyIndex: number;
   readonly place: ReplicaEndpoint | null;
-  /** How often the task has ended by itself in a row, and the last reason in words. */
+  /** How many times in a row the replica has exited unexpectedly, and a description of the last reason. */
   readonly ends: number;
   readonly lastEnd: string;
 }
@@ -87,7 +87,7 @@ export type ServiceChange =
   | { readonly kind: "scaled"; readonly from: number; readonly why: string }
   | { readonly kind: "replacing"; readonly version: number; readonly task: number }
   | { readonly kind: "removed" }
-  /** Bookkeeping that is not worth a sentence. */
+  /** Bookkeeping that does not appear in the timeline. */
   | { readonly kind: "noted" };
 
 export function replicaKey(job: JobNumber, task: number): string {

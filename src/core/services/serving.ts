@@ -1,5 +1,5 @@
-// Records what workers and gateways say about replicas. Whatever is about an attempt that no longer runs is
-// ignored, and what is already known makes no entry. So both may be said late, and twice.
+// Records what workers and gateways report about replicas. A report about an attempt that no longer runs is ignored,
+// and a report of a known fact produces no entry. So late and duplicate reports are harmless.
 
 import type { ReplicaEndpoint, ServedFunction } from "../../protocol/model/services.ts";
 import { changeReplica, failNext, runningRecord, serviceOf } from "./service-record.ts";
@@ -21,7 +21,10 @@ export interface ReplicaAttempt {
 
 export interface ServingReplica extends ReplicaAttempt {
   readonly state: "ready" | "sick";
-  /** It counts as ready only because it may be at work on a call. The leader repeats this while it lasts. */
+  /**
+   * The replica counts as ready only because it may be busy with a call. The leader repeats this report while that
+   * lasts.
+   */
   readonly isBusy?: boolean;
   /** An address beyond loopback on which it listens. */
   readonly exposed?: string | undefined;
@@ -63,7 +66,7 @@ export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRe
   return { ok: true };
 }
 
-/** A busy replica may also hang. Its version must not become the current one before that is known (V2). */
+/** A replica that seems busy may be hung. Its version must not be promoted until that is ruled out (V2). */
 function proveAgain(turn: Turn, { record }: Service, job: Job): void {
   if (record.next !== servesOf(job).version || record.completeSince < 0) return;
   setRecord(turn, { ...record, completeSince: turn.time }, { kind: "noted" });

@@ -1,4 +1,4 @@
-// Says how far a service is: its state, what has become of a deploy, and where a rollback would go.
+// Derives the status of a service: its state, the outcome of a deploy, and the target of a rollback.
 
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Service } from "./service.ts";
@@ -33,14 +33,14 @@ export function serviceState(state: State, service: Service) {
   return all.filter(stays).every((one) => isHealthy(one) || isNew(one)) ? "starting" : "short";
 }
 
-/** The version that a rollback without a number goes to. While a rollback is under way, that is its own goal. */
+/** The version that a rollback without a number restores. During a rollback, it is the target of that rollback. */
 export function rollbackTarget({ record }: Service): number | null {
   const { current, next, versions } = record;
   if (next !== 0) return current === 0 ? null : Math.min(current, next);
   return versions.findLast((one) => one.wasCurrent && one.number < current)?.number ?? null;
 }
 
-/** What has become of the request that made or chose this version. */
+/** The outcome of the deploy or rollback that created or selected this version. */
 export function deployOutcome(
   state: State,
   service: Service,

@@ -14,7 +14,8 @@ export function clearsTheWay(
   target: Job,
   all: readonly Replica[],
 ): boolean {
-  // The current version counts while it has no replica, or it would start again in the gap that it has left.
+  // The current version counts even while it has no replica. Otherwise it would restart as soon as its replicas had
+  // stopped.
   const current = versionOf(service, service.record.current);
   const isAlone = current !== undefined && servesOf(jobOf(state, current)).stopFirst;
   if (!isAlone && !runsAlone(target, all)) return false;

@@ -88,12 +88,14 @@ export function versionSpec(
   };
 }
 
-/** What a change without code keeps. */
+/** The environment that a version keeps if the change includes no new code. */
 export function environmentOf(base: JobSpec | undefined): VersionChange {
   return { environment: base?.environment, tools: requiredBy("environment", base) };
 }
 
-/** The labels of an environment come and go with it, and `--require` replaces only the others. */
+/**
+ * An environment's labels are added and removed with that environment, and `--require` replaces only the other labels.
+ */
 function requiredBy(who: "user" | "environment", spec: JobSpec | undefined): Labels {
   const ownerOf = (name: string) =>
     spec?.environment && (name.startsWith("tool.") || name === prepareLabel.name)

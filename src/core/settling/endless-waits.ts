@@ -58,7 +58,7 @@ const searchStepsMax = 2_000;
 export function jobsNeededBy(state: State, start: Job, awaitedBy: AwaitedBy): Set<Job> {
   const needed = new Set([start]);
   const holders = new Set<Job>();
-  // The jobs take turns, so that one with thousands of children does not hide the others.
+  // The jobs are expanded round-robin, so that a job with thousands of children does not use up the search.
   const turns = [directNeedsOf(state, start, awaitedBy, holders)];
   for (const [step, needs] of turns.entries()) {
     if (step === searchStepsMax) break;
@@ -93,7 +93,8 @@ function* directNeedsOf(
   for (const child of outstandingBelow(state, job))
     yield awaitsChild(job, child) ? child : undefined;
   if (running === unended(job)) return;
-  // The wait queue may be long. A cycle through another job in it is found when that job's turn has come.
+  // The wait queue may be long, so only the holder is followed. A cycle through another queued job is found when that
+  // job reaches the front.
   const holder = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
   if (!holder || seenHolders.has(holder)) return;
   seenHolders.add(holder);

@@ -73,7 +73,8 @@ function waiterIn(state: State, wanted: OrderedKey, start: Job): Job | undefined
     for (const number of numbersIn(waitQueue)) {
       const behind = number > job.number && state.jobs.peek(number);
       if (!behind) continue;
-      // The wait queue may be a backlog. Most of its jobs have nothing that waits for them, apart from those behind them.
+      // The wait queue may be a large backlog. Most of its jobs have no waiters except the jobs behind them in that
+      // queue.
       if (!isPacked(behind) && behind.dependents.size > 0) waiters.add(behind);
       const itsAbove = (!isPacked(behind) || behind.isChild) && jobAbove(state, behind.spec);
       if (itsAbove) waiters.add(itsAbove);

@@ -21,10 +21,10 @@ export function orderedKeyOf({ concurrency }: JobSettings): string | undefined {
   return concurrency?.hold ? concurrency.key : undefined;
 }
 
-/** The jobs in whose turns this one runs, among itself and those above it, nearest first. */
+/** The jobs, among this job and those above it, whose ordered keys this job runs under, nearest first. */
 export function keyOwnersOf(state: State, job: Job): Job[] {
   const ordered = [job, ...jobsAbove(state, job.spec)].filter(({ spec }) => spec.concurrency?.hold);
-  // An undo shares the turn of its original.
+  // An undo holds the key together with the job that it undoes.
   return ordered.filter((one) => !one.spec.undoOf || one === ordered.at(-1));
 }
 
@@ -46,7 +46,7 @@ export function turnOf(waitQueue: OrderedKey | undefined): Job | undefined {
   return waitQueue?.jobs.get(waitQueue.holder || firstOf(waitQueue));
 }
 
-/** Returns the job whose turn it is, if this one must wait for it. */
+/** Returns the job that holds the key or is next to take it, if this job must wait for that job. */
 export function keyBlockerOf(state: State, job: Job): Job | undefined {
   if (!mayNeedTurn(job)) return undefined;
   for (const owner of keyOwnersOf(state, job).toReversed()) {
@@ -56,12 +56,12 @@ export function keyBlockerOf(state: State, job: Job): Job | undefined {
   return undefined;
 }
 
-/** A child without the key needs no check, because its parent had the turn when it submitted the child. */
+/** A child without an ordered key needs no check, because its parent held the key when it submitted the child. */
 function mayNeedTurn({ spec }: Job): boolean {
   return spec.concurrency?.hold === true || spec.undoOf !== undefined;
 }
 
-/** The job that it follows task by task may still need the key, so this one does not take it before that has ended. */
+/** A paired upstream job may still need the key, so this job does not take the key until that job has ended. */
 export function awaitsPairedEnd(state: State, job: Job): boolean {
   if (job.pairedWith.length === 0 || !waitQueueOf(state, job)) return false;
   return job.pairedWith.some((number) => state.jobs.get(number)?.ended === "");

@@ -63,8 +63,8 @@ function firstIn(
 }
 
 /**
- * For a job that has ended or is being stopped: returns a job, this one or one below it, whose undo a successor must
- * wait for (F12). That is the part of being settled that could reverse the successor's work.
+ * For a job that has ended or is being stopped: returns the job, itself or one below it, whose undo a successor must
+ * wait for (F12). Of everything that keeps a job unsettled, only such an undo could reverse the successor's work.
  */
 export function undoingIn(state: State, job: Job): Job | undefined {
   return job.ended === "succeeded" ? undefined : firstUndoing(state, job);

@@ -139,7 +139,10 @@ function namesOf({ id, spec, callerId }: Named): string[] {
   return names;
 }
 
-/** The next holder of a key overtakes too. It needs no dependency, because it is in the key's wait queue. */
+/**
+ * The next holder of an ordered key also counts as overtaking the job. It needs no dependency, because it is in the
+ * key's wait queue.
+ */
 function namesAndKeyOf(state: State, job: Job): string[] {
   const waitQueue = waitQueueNameOf(state, job);
   return waitQueue === undefined

@@ -1,4 +1,5 @@
-// Maintains what is derived from whether jobs are settled, and has the jobs that waited for that checked again.
+// Maintains the indexes that depend on whether jobs are settled, and schedules a recheck of the jobs that were waiting
+// for a job to settle.
 
 import { noteUpstream } from "../jobs/phases.ts";
 import { setMember } from "../lean.ts";
@@ -9,7 +10,10 @@ import { waitQueueOf, turnOf, updateWaitQueue } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, unpackedBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
 
-/** Whether other jobs must know when this one has settled, whatever its outcome: one above it, or those with its ordered key. */
+/**
+ * Whether other jobs must be notified when this job settles, whatever its outcome: the job above it, or jobs with its
+ * ordered key.
+ */
 export function isLinked({ spec }: Job): boolean {
   return (spec.childOf ?? spec.undoOf) !== undefined || spec.concurrency?.hold === true;
 }
@@ -58,7 +62,7 @@ export function linkAbove({ outstanding }: State, job: ScannedJob, isMember: boo
   if (id !== undefined) setMember(outstanding, id, job.number, isMember);
 }
 
-/** Applies a change to the wait queue of the job's key, and passes the turn on. */
+/** Applies a change to the wait queue of the job's key, and hands the key to the next job if it is free. */
 export function changeWaitQueue(state: State, job: Job, change: typeof updateWaitQueue): void {
   const before = turnOf(waitQueueOf(state, job));
   change(state, job);
@@ -68,7 +72,7 @@ export function changeWaitQueue(state: State, job: Job, change: typeof updateWai
   if (after) recheck(state, after);
 }
 
-/** If the job has ended, it is an undo below it that was waiting. */
+/** Schedules a recheck of the job. If the job has ended, the recheck is for an undo below it that was waiting. */
 function recheck(state: State, job: Job): void {
   if (job.ended !== "") {
     for (const below of unpackedBelow(state, job)) recheck(state, below);

@@ -59,7 +59,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   if (records.some(isFinished)) noteUndoProgress(state, job);
   // A gang counts its failures by rounds, and one member's step says nothing about the others.
   if (job.gang) return;
-  // The attempt's own end charges the try that has just failed.
+  // The try that has just failed is not counted here, because the end of the attempt charges it.
   const failed = records.findLast(({ call }) => call?.tries)?.call;
   if (failed) setFailures(state, job, task, failuresAfter(failed) - 1);
   else if (records.some(isFinished)) setFailures(state, job, task, 0);
@@ -117,7 +117,10 @@ function append(
   if (hasEndedWait && resetsFailuresAfterWait(state)) setFailures(state, job, task, 0);
 }
 
-/** The wait also ends with its step, which `ctx.stopWaiting` may end, or a deploy may have freed of its limits. */
+/**
+ * A wait for limits also ends when its step ends. `ctx.stopWaiting` may end that step, or a deploy may have removed its
+ * limits.
+ */
 function endLimitWait(state: State, job: Job, steps: TaskSteps, record: StepRecord): void {
   const { type, name, value } = record;
   const isOver = type === "over" && value === "limit";
@@ -158,7 +161,8 @@ function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): voi
     close(steps, "wait", name);
   } else if (type === "over") {
     if (value === "wait") steps.missed = steps.missed.concat(name);
-    // The health of a task takes `lastEnd` for progress, so a backoff moves it only if an attempt could miss its end.
+    // A task's health check treats `lastEnd` as progress, so the end of a backoff updates it only if an attempt could
+    // miss that end.
     const isAwaited = steps.isSuspended || stateOf(job.tasks, steps.task) === taskState.assigned;
     if (value === "backoff" && !isAwaited) remove(steps, value, name);
     else close(steps, value, name);

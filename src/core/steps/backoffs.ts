@@ -21,15 +21,18 @@ export function stepBackoffsOf(job: Job, task: number): OpenWait[] {
 }
 
 /**
- * Whether the task's backoff is that of a step, so that the end of any wait wakes it. Such a backoff is recognized by
- * its deadline, which `backoffEnd` gives to no other.
+ * Whether the task's backoff is that of a step, so that the end of any wait wakes the task. Such a backoff is
+ * recognized by its deadline, which `backoffEnd` never gives to any other backoff.
  */
 export function isInStepBackoff(job: Job, task: number): boolean {
   if (stateOf(job.tasks, task) !== taskState.backoff || isHeld(job, task)) return false;
   return stepBackoffsOf(job, task).some(({ time }) => time === sinceOf(job, task));
 }
 
-/** The end of the backoff that follows this attempt, which would usually be `until`. A task that has none stays without one. */
+/**
+ * The end of the backoff that follows this attempt. It is `until`, moved later if it would equal the deadline of a
+ * step's backoff. A task without a backoff does not get one.
+ */
 export function backoffEnd(
   { time: now }: { readonly time: number },
   job: Job,
@@ -75,7 +78,7 @@ export function heedStepRetry(
   if (job.gang || !steps || !(isError || code === endReasons.retryLater.code)) return item;
   const { tries, backoff: given, taskTries, seen, isDeferral } = membersOf(said);
   if (typeof seen === "number") {
-    // As at a suspension, a wait may have ended unseen (Q5).
+    // As with a suspension, a wait may have ended without the attempt having seen it (Q5).
     const ends = steps.lastEnd > seen ? [] : stepBackoffsOf(job, task).map((wait) => wait.time);
     const afterMs = ends.length === 0 ? 0 : Math.max(0, Math.min(...ends) - time);
     return { ...item, afterMs, awaitsSteps: true, ...(!isDeferral && { hasTriesLeft: true }) };

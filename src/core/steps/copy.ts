@@ -20,8 +20,9 @@ export interface StepsCopy {
 }
 
 /**
- * Keeps all that the function has continued past. A child belongs to the old job, so a finished invoke becomes a
- * step at the position of its child's end, which decides races. One without a value only names its child (Q14).
+ * Selects the records that a retry inherits: every outcome that the function has already continued past. A child
+ * belongs to the old job, so a finished invoke becomes a step record. It is placed where the child ended, because that
+ * position decides races. An invoke without a value keeps only the record that names its child (Q14).
  */
 export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const outcomes = outcomesIn(all);
@@ -54,8 +55,9 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
 }
 
 /**
- * The submitted children that the retry may claim, by name (F2). A finished step does not repeat its submits. If the
- * step is unknown, it may be any that has finished since, and an equal submit elsewhere would lose its effect.
+ * The submitted children that the retry may claim, by name (F2). A finished step does not repeat its submits, so its
+ * children are excluded. If a submit's step is unknown, any step that finished later may be that step. Its child is
+ * then excluded too, because an identical submit elsewhere would claim it and lose its own effect.
  */
 function openSubmits(all: readonly StepRecord[], finished: ReadonlyMap<string, unknown>) {
   const lastEnd = all.findLastIndex(({ type }) => type === "value" || type === "error");
@@ -90,11 +92,15 @@ function invokedRecord(record: StepRecord, began = record, first = began): StepR
   return { ...invoked, call: { code, after, ...position, ...facts } };
 }
 
-/** A replay never waits for a record without `call`, and the new run may not reach this one. */
+/**
+ * Removes the record from the replay order, because the new run may never reach it. A replay does not wait for a record
+ * without `call`.
+ */
 export function unordered(record: StepRecord): StepRecord {
   const { type, name, value, call } = record;
   if (call?.unusable === undefined) return { type, name, value };
-  // Without that mark, the step would seem to have returned nothing. Without a code, it is no part of the history either.
+  // `unusable` must be kept, or the step would seem to have returned nothing. The empty code excludes the record from
+  // the history.
   return { ...record, call: { ...call, code: "" } };
 }
 
@@ -130,7 +136,10 @@ export function rewritten(
   });
 }
 
-/** By name: a value, or an error with the last try that led to it. That is always final after a start that stands, and for a stopped step. */
+/**
+ * The outcome of each step by name: a value, or an error with the last try that led to it. The last try alone is final
+ * if a `once` step's start still counts, or if the step was stopped.
+ */
 function outcomesIn(all: readonly StepRecord[]): Map<string, readonly StepRecord[]> {
   const outcomes = new Map<string, readonly StepRecord[]>();
   const lastTries = new Map<string, StepRecord>();
@@ -157,7 +166,10 @@ function isChildsEnd({ type, value }: StepRecord): boolean {
   return type === "over" && value === "child";
 }
 
-/** The `child` record knows how the call was made, and the outcome knows only what came of it. An inherited child has its original inputs. */
+/**
+ * Merges the `child` record, which describes how the call was made, into the outcome, which has only the result. An
+ * inherited child keeps its original inputs.
+ */
 function withCallOf(
   child: StepRecord | undefined,
   outcome: StepRecord,

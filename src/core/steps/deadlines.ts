@@ -1,5 +1,5 @@
 // Ends waits at their deadlines. A wait ends by cluster time or by the wall clock, as a delay does (T1). Its end is
-// recorded at once, whether or not the task runs, so that it stands in the right order with events.
+// recorded immediately, whether or not the task is running, so that it is correctly ordered relative to events.
 
 import { limits } from "../../protocol/limits.ts";
 import { memoryUse, shareOf } from "../footprint.ts";
@@ -48,7 +48,7 @@ function endNow(turn: Turn, timer: StepTimer): void {
   wakeIfUnconfirmed(turn, timer);
 }
 
-/** Returns false if the timer must stay, because the leader does not believe its wall clock yet or memory is short. */
+/** Returns false if the timer must be kept, because the leader does not trust its wall clock yet or memory is short. */
 export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
   // Usually both clocks agree, and the timer in cluster time does the work.
   const due = waitsOf(turn, timer).filter(

@@ -1,4 +1,4 @@
-// Changes what a job holds about its steps, and keeps the memory, the digest and the counts in step with that.
+// Changes the step state of a job, and keeps the memory estimate, the digest and the counts consistent with it.
 //
 // The columns of a task that has run take more memory than all the rest of its job. So a job whose only task is
 // suspended is dormant: it shares its columns with all such jobs that have had as many attempts and failures (Q8).
@@ -29,7 +29,7 @@ export function changeSteps(
   count(state, job, steps, 1);
 }
 
-/** All are made here, so that V8 gives them one shape. */
+/** All `TaskSteps` objects are created here, so that V8 gives them the same shape. */
 export function noSteps(task: number): TaskSteps {
   // oxfmt-ignore
   return {

@@ -201,7 +201,7 @@ class CallHistory {
     return (this.#followers.get(error.name) ?? 0) <= 1 && this.follows(call, error);
   }
 
-  /** The first later call that was made beside no other. Every branch had ended by then. */
+  /** The first later call that was not concurrent with any other call. Every branch had ended by then. */
   joinAfter({ end }: Handled): number {
     for (const { facts, first, type } of this.calls.values())
       if (first > end && !facts.isConcurrent && type !== "skipped") return first;

@@ -1,4 +1,4 @@
-// Decides what the retry of one task takes over. The retries of jobs and of invoked children all come through here.
+// Decides which records the retry of one task inherits. All retries of jobs and of invoked children use this module.
 
 import { begunIn, type StepRecord } from "../../protocol/model/steps.ts";
 import { refuse, type Answer } from "../refusal.ts";
@@ -17,11 +17,11 @@ export interface TaskRetry {
   readonly records: readonly StepRecord[];
   /** The steps that get new keys. */
   readonly renew: readonly string[];
-  /** All of its steps get new keys, because its undo has reversed what the old ones stand for (Q19). */
+  /** All of its steps get new keys, because its undo has reversed the effects that were made with the old keys (Q19). */
   readonly isUndone?: boolean;
 }
 
-/** The undo was given the events too, and may have refunded the payment that one of them stands for. */
+/** The undo received the task's events too, and may have reversed what an event reported, such as a payment. */
 export const afterUndo: Answer<TaskRetry> = { ok: true, records: [], renew: [], isUndone: true };
 
 /** `all` are the records of a task that has ended. */

@@ -17,7 +17,10 @@ export interface Rewind {
   readonly later?: "keep" | "repeat" | undefined;
 }
 
-/** These outlast their call. So an invoke that has no value keeps its child, and so does a submit outside a step. */
+/**
+ * Records of these types survive when their call is discarded. So an invoke that has no value keeps its child, and so
+ * does a submit outside a step.
+ */
 const lastingTypes: readonly StepType[] = ["event", "defaults", "invoked"];
 const endingTypes: readonly StepType[] = [
   "value",
@@ -62,7 +65,7 @@ export function rewind(
   const records = rewritten(copy, (record, index) => {
     if (lostChildren.has(record.name)) return [];
     if (kept.has(record)) return [unordered(record)];
-    // The child is kept, but without a code its invoke is no part of the history.
+    // The child is kept, but the empty code excludes its invoke from the history.
     if (record.type === "invoked" && record.call && !record.call.submit && index > cut)
       return [{ ...record, call: { ...record.call, code: "" } }];
     if (isDiscarded(record)) return [];

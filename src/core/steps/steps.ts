@@ -106,7 +106,7 @@ export function stepsOf({ steps }: HasSteps, task: number): TaskSteps | undefine
   return steps.task === task ? steps : undefined;
 }
 
-/** Whether the task has records that a replay must account for. An event that nothing has waited for is none. */
+/** Whether the task has records that a replay must account for. An event that nothing has waited for does not count. */
 export function hasHistory(job: HasSteps, task: number): boolean {
   const steps = stepsOf(job, task);
   return steps !== undefined && steps.count > steps.events.length;

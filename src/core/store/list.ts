@@ -1,5 +1,5 @@
-// The list of what the store holds, and the entries that change it. The journal is the store's only list (O1), so
-// the journal's fence settles every race between two leaders.
+// The index of the objects in the store, and the entries that change it. The journal is the store's only index (O1), so
+// the journal's fencing resolves every race between two leaders.
 
 import type { PayloadHash } from "../../protocol/ids.ts";
 

@@ -37,7 +37,7 @@ export function checkErasureLevel(state: State) {
   return checkLevel(state, levelOf("erasureSet"), "the erasure of a tenant");
 }
 
-/** Joins the erasure that is under way, if there is one. A waiver cannot be taken back. */
+/** Joins the erasure that is under way, if there is one. A waiver of undos cannot be revoked. */
 export function beginErasure(turn: Turn, request: BeginErasureRequest): Answer {
   const { state } = turn;
   const { tenant, app, call, actor } = request;
@@ -77,7 +77,7 @@ export interface EraseRequest {
   readonly step: ErasureStep;
 }
 
-/** Answers how many jobs or schedules it has changed. */
+/** Responds with the number of jobs or schedules that the step has changed. */
 export function erase(turn: Turn, { of, term, step }: EraseRequest): Answer<{ changed: number }> {
   const erasure = turn.state.erasures.get(of);
   if (term !== turn.term || erasure?.ended !== null)
@@ -140,7 +140,7 @@ function cancel(turn: Turn, erasure: Erasure, numbers: readonly JobNumber[]): nu
     for (const job of own?.ended === "" ? [own] : withForeignBelow(state, erasure, own)) {
       if (jobs.size >= deletedAtOnce) break;
       if (job.ended !== "") ended.push(job.number);
-      // A parent that saw its child fail might continue. Its own cancellation takes the child along.
+      // A parent that saw its child fail might continue. So only the parent is cancelled, which also cancels the child.
       if (isDoomed(job) && !isDoomed(jobAbove(state, job.spec))) jobs.add(job.number);
     }
   }
@@ -149,7 +149,7 @@ function cancel(turn: Turn, erasure: Erasure, numbers: readonly JobNumber[]): nu
   return jobs.size;
 }
 
-/** Passes over the jobs that have become needed since the search. The leader names them again in its next round. */
+/** Skips the jobs that have become needed since the search. The leader lists them again in its next round. */
 function remove(turn: Turn, erasure: Erasure, names: readonly JobName[]) {
   const { state } = turn;
   const jobs = names.filter((name) => {

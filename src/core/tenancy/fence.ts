@@ -1,5 +1,5 @@
-// Says which jobs an erasure takes, and keeps new ones out meanwhile (A20). Without that, a job that enqueues its own
-// successor could outrun it forever.
+// Decides which jobs an erasure covers, and refuses new jobs while it runs (A20). Otherwise a job that enqueues its own
+// successor could keep the erasure from ever finishing.
 
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Enqueued } from "../ids/entries.ts";
@@ -10,12 +10,12 @@ import type { State } from "../state.ts";
 import { covers, erasureKey, type Erasure, type ErasureTarget } from "./erasure.ts";
 import type { JobOutline, Sender } from "./inheritance.ts";
 
-/** A child goes with its parent, whatever its own tenant is. */
+/** A child is erased with its parent, whatever its own tenant is. */
 export function isErasedBy(state: State, target: ErasureTarget, { spec }: JobOutline): boolean {
   return covers(target, spec) || jobsAbove(state, spec).some((one) => covers(target, one.spec));
 }
 
-/** An undo may invoke or enqueue a refund, which must run before the tenant's jobs go. */
+/** An undo may invoke or enqueue a refund, which must run before the tenant's jobs are erased. */
 export function isUndoWork(state: State, erasure: Erasure, job: JobOutline): boolean {
   if (erasure.waivesUndos || !isErasedBy(state, erasure, job)) return false;
   return [job, ...jobsAbove(state, job.spec)].some(

@@ -1,7 +1,7 @@
 // Gives the jobs and schedules that a task creates the tenant of that task, unless they have their own (I30).
 //
-// The caller has not written that tenant, so it never decides silently whose work a shared name stands for. Otherwise one
-// tenant's job would replace another's, or do the work of several and be erased with one of them.
+// The caller has not specified an inherited tenant, so it must never silently decide who owns a shared name. Otherwise
+// one tenant's job could replace another's, or do the work of several tenants and be erased with one of them.
 
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Parent } from "../flows/flow.ts";

@@ -61,7 +61,7 @@ export function* withForeignBelow(
     if (!covers(target, below.spec)) yield* withForeignBelow(state, target, below);
 }
 
-/** Only a person can lift this obstacle. */
+/** Refuses while an undo has failed, which only manual action can resolve. */
 export function checkFailedUndos(state: State, erasure: Erasure): Refusal | undefined {
   for (const number of erasure.waivesUndos ? [] : state.finished) {
     const job = state.jobs.ifUnpacked(number);

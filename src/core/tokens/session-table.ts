@@ -1,7 +1,7 @@
 // The table of the browser sessions that were logged out, and its entry. ended-sessions.ts changes it.
 
 export interface SessionClaim {
-  /** It is random, and opens nothing without the session's signatures. */
+  /** Random. It grants no access without the session's signatures. */
   readonly id: string;
   /** The wall-clock time at which the session expires. */
   readonly untilWall: number;
@@ -10,7 +10,10 @@ export interface SessionClaim {
 export interface EndedSessions {
   /** Each session's `untilWall`. */
   readonly byId: Map<string, number>;
-  /** Every session that expires by this time has ended. So a clock that is set back revives none that was forgotten. */
+  /**
+   * Every session that expires by this time counts as ended. So setting the clock back cannot revive a session that was
+   * dropped from the table.
+   */
   throughWall: number;
 }
 

@@ -10,7 +10,7 @@ import { tokensNamed, tokenStatus } from "./token-table.ts";
 
 const invitationPrefix = "invitation-";
 
-/** An invitation that is for nobody in particular still needs a name, by which it can be ended. */
+/** An invitation without a recipient still needs a name, by which it can be revoked. */
 export function invitationName(hash: string): string {
   return invitationPrefix + hash.slice(0, 8);
 }

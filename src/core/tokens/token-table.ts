@@ -1,4 +1,4 @@
-// The table of tokens: whether a token still opens anything, and how entries change the table.
+// The table of tokens: whether a token is still valid, and how entries change the table.
 //
 // - A token is known by the hash of its secret, never by its name (D3).
 // - A token that has ended stays in the table, so that its holder learns why and its hash cannot come back.
@@ -36,7 +36,7 @@ export function accessEnd(token: Token): number {
   return token.untilWall === 0 || generationOf(token) ? Infinity : token.untilWall;
 }
 
-/** Whether this token lets passes and schedules act in the name of `by`. */
+/** Whether this token lets task tokens and schedules act in the name of `by`. */
 export function vouchesFor(token: Token | undefined, by: string, wall: number): boolean {
   if (!token || actingName(token) !== by || token.invitation !== null) return false;
   return submitting.has(token.role) && token.ended === null && wall < accessEnd(token);
@@ -69,7 +69,7 @@ export function idsWithToken({ tokens }: State, role: Token["role"]): Set<string
   return ids;
 }
 
-/** Tells the ids under which a worker or a gateway may use this token. */
+/** Returns the ids under which a worker or a gateway may use this token. */
 export function idsFor(state: State, hash: string | undefined): (id: string) => boolean {
   const token = state.tokens.get(hash ?? "");
   const scope = token?.scope;

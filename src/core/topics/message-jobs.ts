@@ -10,8 +10,8 @@ interface CallerRef {
 }
 
 /**
- * The jobs that may exist for a message. Those whose task takes its tenant from the input come first, because a repeat
- * is compared with the first that is found, and must not pass for a message of another tenant.
+ * The jobs that may exist for a message. Those whose task takes its tenant from the input come first, because a
+ * duplicate is compared with the first job found, and must not be mistaken for a message of another tenant.
  */
 export function jobsOfMessage({ topics }: State, message: CallerRef): CallerRef[] {
   const topic = topics.get(topicAt(message.task) ?? "");

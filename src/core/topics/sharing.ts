@@ -1,5 +1,6 @@
-// Keeps a topic to the app of its subscribers, unless one of them defines it as shared (C18). Otherwise an app's token
-// could read another app's messages and run its tasks, and two apps that choose the same name would mix their messages.
+// Restricts a topic to the app of its subscribers, unless one of them defines it as shared (C18). Otherwise an app's
+// token could read another app's messages and run its tasks, and two apps that choose the same name would mix their
+// messages.
 
 import type { Manifest } from "../../protocol/model/apps.ts";
 import { refuse, type Refusal } from "../refusal.ts";

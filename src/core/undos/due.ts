@@ -1,5 +1,6 @@
-// Notes that a task's undo is due, while the entry that ends the task is applied (Q16). A worker holds attempts that
-// it has not started, so having had an attempt is not enough. But in doubt, an attempt counts as started.
+// Marks a task's undo as due, while the entry that ends the task is applied (Q16). A worker may hold attempts that it
+// has not started, so an assignment alone does not require an undo. But an attempt counts as started unless it is known
+// not to have.
 
 import { endReasons } from "../../protocol/model.ts";
 import { attemptOf, isEnded, isTerminating } from "../columns.ts";

@@ -83,8 +83,8 @@ function indexFailing({ failingUndos }: State, undo: Job): void {
 }
 
 /**
- * Drops the records of unsuccessful tries once an undo with unlimited attempts has enough of them. They decide nothing
- * for such an undo, and every attempt would have to read them.
+ * Drops the records of unsuccessful tries once an undo with unlimited attempts has enough of them. They affect no
+ * decision for such an undo, and every attempt would have to read them.
  */
 export function withoutSurplusTries(
   state: State,

@@ -1,5 +1,5 @@
-// Makes the jobs of undos. The entry that adds the job also ends the status "due", so each task gets one, whoever
-// leads (Q17).
+// Creates the jobs of undos. The entry that adds the job also clears the status "due", so each task gets exactly one
+// undo job, whichever master leads (Q17).
 
 import { undoName } from "../../protocol/apps/undos.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -26,7 +26,7 @@ export function startUndos(turn: Turn): void {
     // The original keeps the stored payloads that the input names.
     const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
     const rest = { key: null, open: false, archived: new Map(), strictQueues: false };
-    // No check for room: a refusal would have nobody to go to.
+    // Admission control is skipped, because there is no caller to receive a refusal.
     createJob(turn, {
       kind: "submit",
       id: jobIdOf(turn),

@@ -1,5 +1,5 @@
-// Ends the backoffs that delay an undo, because a recovery says that the outage is over (I21). They include those of
-// its children, which it waits for.
+// Ends the backoffs that delay an undo, because a recovery signals that the outage is over (I21). That includes the
+// backoffs of the undo's children, which the undo waits for.
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
@@ -43,7 +43,7 @@ interface Backoff {
   readonly until: number;
 }
 
-/** It finds at most one slice of them (K7). The others end at their time. */
+/** Finds at most one slice of backoffs (K7). The others expire normally. */
 function backoffsIn(state: State, undo: Job): Backoff[] {
   const found: Backoff[] = [];
   const jobs = [undo];

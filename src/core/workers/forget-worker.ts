@@ -13,8 +13,8 @@ import { isAway } from "./worker.ts";
 const forgottenPerTurn = 256;
 
 /**
- * Many lost workers never return, so they are forgotten after a day, or sooner if there are too many. One with the
- * last copy of a blob stays, or nothing would say which machine to start (B14).
+ * Many lost workers never return, so they are forgotten after a day, or sooner if there are too many. A worker with the
+ * last copy of a blob is kept, so that operators can see which machine to restart (B14).
  */
 export function forgetWorkers(turn: Turn): void {
   const { state, time } = turn;

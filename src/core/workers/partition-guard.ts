@@ -31,7 +31,7 @@ export function isMassSilence({ state, time }: Turn): boolean {
   return state.brakeUntil > 0 && time - state.brakeUntil <= limits.brakeWindowMs;
 }
 
-/** The leader hears all of its workers again. */
+/** All of the leader's workers are reachable again. */
 export interface ReleasePartitionGuardRequest {
   readonly kind: "releasePartitionGuard";
 }

@@ -1,6 +1,6 @@
-// Detects a worker that comes from a different fork of this journal. Normally a worker names the newest batch
-// it has seen (see elections.ts). One that found an older version's spool names none. It
-// is recognized by a job, attempt, or recorded report that does not exist here.
+// Detects a worker that comes from a different fork of this journal. Normally a worker reports the newest batch that it
+// has seen (see elections.ts). A worker that started from an older version's spool reports no batch. It is recognized
+// by a job, attempt, or recorded report that does not exist here.
 
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";
 import { taskState } from "../../protocol/model.ts";

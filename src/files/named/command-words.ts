@@ -1,6 +1,7 @@
 // Lists the words of a command that could name a file, for `--resume` and the cache (K17).
 //
-// Nothing is parsed, and nothing runs from the result. A surplus word is harmless, because most words are not files.
+// The command is not fully parsed, and the result is never executed. An extra word is harmless, because most words are
+// not files.
 
 import { posix } from "node:path";
 import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";

@@ -23,7 +23,10 @@ export function fileStats(path: string): BigIntStats | undefined {
   return stats?.isFile() ? stats : undefined;
 }
 
-/** No program can restore the time of the last change. Inode numbers differ between the clients of some shared disks. */
+/**
+ * Includes the ctime, which no program can set back. The inode number is omitted, because it differs between the
+ * clients of some shared disks.
+ */
 export function stampOf({ size, mtimeNs, ctimeNs }: BigIntStats): string {
   return short(`${size} ${mtimeNs} ${ctimeNs}`);
 }

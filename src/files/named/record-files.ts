@@ -7,7 +7,7 @@ import { commandWords, type Word } from "./command-words.ts";
 import { contentHash, fileStats, hostId, stampOf } from "./file-state.ts";
 import { looksLikeScript, pathOf, type ExecContext, scriptOnPath } from "./word-paths.ts";
 
-/** Every task would read a common log again. */
+/** The limit for a shared log file, which every task would hash again. */
 const logBytesMax = 256 * 2 ** 10;
 /** What one task hashes at most, in addition to its scripts. */
 const taskBytesMax = 4 * limits.resumeHashBytesMax;

@@ -40,7 +40,7 @@ export function scriptOnPath(word: string, context: ExecContext): string | undef
   return undefined;
 }
 
-/** Tasks rarely write such a file, so a change while they run is taken for the user's. */
+/** Tasks rarely write to a script, so a change while they run is attributed to the user. */
 export function looksLikeScript(path: string): boolean {
   const extensions =
     /\.(?:(?:ba|z)?sh|py|r|rmd|jl|pl|rb|php|lua|[cm]?[jt]s|awk|sed|jq|m|do|gp|tcl|ps1|jar)$/i;

@@ -1,14 +1,14 @@
 // Decides where each call goes, how long it waits, and what follows when it fails. It has no sockets and no
-// promises, so the simulator runs it as it is. The owner of a call reports what happens, and gets orders
-// through the call's port.
+// promises, so the simulator runs it as it is. The owner of a call reports what happens, and gets
+// instructions through the call's port.
 //
 //   begin ─▶ waiting ─▶ sent ─ answered ─▶ answering, or socket after a 101 ─ end ─▶ ended
 //               ▲         │
 //               └─────────┘ failed, or recalled from a silent replica
 //
 // Invariants:
-// - A call is in one place: in its service's wait queue, or counted at one replica.
-// - After a table is taken, no call goes to a replica that it leaves out. So `have` and `calls` of one report
+// - A call is either in its service's wait queue, or counted at exactly one replica.
+// - Once a routing table is applied, no call goes to a replica that it omits. So `have` and `calls` of one report
 //   prove that such a replica is idle (G2).
 // - One timer serves all deadlines, so a call that ends in time costs none.
 
@@ -29,11 +29,14 @@ export interface BalancerOptions {
   readonly clock: Clock;
   /** Yields [0, 1). */
   readonly random: () => number;
-  /** The leader should get a report now: a sleeping service is wanted, or a leaving replica has become idle. */
+  /**
+   * Called when the leader needs a report now: a service that is scaled to zero has a call, or a leaving replica has
+   * become idle.
+   */
   readonly onNews: () => void;
 }
 
-/** Why a replica gave no response. Only after `broken` and `malformed` may it have carried the call out. */
+/** Why a replica gave no response. It may have executed the call only after `broken` and `malformed`. */
 export type Failure =
   | { readonly kind: "unreached" | "refused" | "broken" }
   | { readonly kind: "malformed"; readonly fault: string };
@@ -77,7 +80,7 @@ export class Balancer {
     for (const entry of table.services) {
       const service = this.#services.get(entry.name) ?? new Service(entry);
       this.#services.set(entry.name, service);
-      // The time that a start took is not held against the calls that waited for it.
+      // The time that the service took to start does not count toward the timeouts of the calls that waited for it.
       const hasWoken = service.entry.wakes && entry.replicas.length > 0 && !entry.wakes;
       if (hasWoken) for (const call of service.waitQueue) call.seekingSince = now;
       service.isListed = true;
@@ -129,7 +132,7 @@ export class Balancer {
     call.replica?.breaker.worked();
   }
 
-  /** The replica has sent a piece of its response, or taken one of the request. */
+  /** Called when the replica has sent part of its response, or has read part of the request. */
   progressed({ replica, begunAt }: Call): void {
     const now = this.#clock.now();
     if (replica && now - begunAt >= slowMs) replica.progressedAt = now;
@@ -146,7 +149,9 @@ export class Balancer {
     this.#wakeAt(call.deadline);
   }
 
-  /** The response has begun. After a 101 the call is a WebSocket, which takes no room. */
+  /**
+   * The response has begun. After a 101 the call is a WebSocket, which does not count toward the replica's concurrency.
+   */
   answered(call: Call, status: number): void {
     const { replica } = call;
     if (!replica || call.state !== "sent") return;
@@ -167,7 +172,7 @@ export class Balancer {
     this.#serveWaitQueue(service, now);
   }
 
-  /** The replica gave no response. The call gets another one, waits for one, or fails (G5). */
+  /** The replica gave no response. The call is sent to another replica, waits for one, or fails (G5). */
   failed(call: Call, failure: Failure): void {
     const { replica } = call;
     if (!replica || call.state !== "sent") return;
@@ -250,19 +255,19 @@ export class Balancer {
         this.#send(call, replica, now);
         continue;
       }
-      // A call that any replica would suit has found none, so those behind it find none either.
+      // If a call that could use any replica has found none, the calls behind it cannot find one either.
       const { fn } = call.request;
       if (call.tried.length === 0 && service.replicas.every((one) => one.serves(fn))) return;
     }
   }
 
-  /** A zone that is cut off closes no connection, so only the table can tell that these calls are stuck. */
+  /** A network partition closes no connections, so only the routing table can reveal that these calls are stuck. */
   #recallFromSilent(service: Service, now: number): void {
     for (const replica of service.allReplicas) {
       if (replica.listing.entry.state !== "silent") continue;
       for (const call of replica.calls) {
         if (call.state !== "sent" || !isRepeatable(call, replica) || !call.port.hasBody()) continue;
-        // The silent replica may have carried the call out, so this is its one resend (G5).
+        // The silent replica may have executed the call, so this counts as its only resend (G5).
         if (call.wasBroken) continue;
         const [other] = candidates(service.replicas, call.request.fn, now);
         if (other?.listing.entry.state !== "ready") continue;

@@ -1,4 +1,5 @@
-// Leaves a replica alone after connections to it have failed (G6). When the pause is over, one call tries it.
+// A circuit breaker that pauses calls to a replica after connections to it have failed (G6). When the pause is over,
+// one trial call is sent to the replica.
 
 import { limits } from "../../protocol/limits.ts";
 
@@ -12,7 +13,10 @@ export class Breaker {
     return now >= this.#pausedUntil;
   }
 
-  /** A call goes to the replica. After a pause, other calls stay away until this one has shown something. */
+  /**
+   * Called when a call is sent to the replica. After a pause, other calls are kept away until this trial call has a
+   * result.
+   */
   used(now: number): void {
     if (this.#failures < limits.breakerFailuresMax) return;
     this.#isOnProbation = true;

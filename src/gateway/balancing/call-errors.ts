@@ -1,4 +1,4 @@
-// The sentences with which a gateway ends a call that no replica has answered.
+// The errors with which a gateway ends a call that no replica has responded to.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";

@@ -15,7 +15,10 @@ export interface CallRequest {
   readonly isInsider: boolean;
 }
 
-/** What the balancer tells the owner of a call. No method may end or fail a call before it returns. */
+/**
+ * The callbacks through which the balancer instructs the owner of a call. No method may end or fail a call
+ * synchronously.
+ */
 export interface CallPort {
   send(replica: Replica): void;
   /** Closes the connection to the replica. `send` or `fail` follows later. */
@@ -95,7 +98,7 @@ export class Replica {
   /** Its calls, without WebSockets. */
   readonly calls = new OpenCalls();
   sockets = 0;
-  /** It has refused a call, because other gateways fill it. Until this time it would only refuse the next. */
+  /** The replica has refused a call, because other gateways have filled it. It is assumed to be full until this time. */
   fullUntil = -Infinity;
   /** When a slow call last made progress here. */
   progressedAt = -Infinity;
@@ -119,9 +122,9 @@ export class Replica {
     return fn === undefined || this.listing.version.functions.some(({ name }) => name === fn);
   }
 
-  /** An error weighs as much as a call for about a second, or a replica that fails fast would get all calls. */
+  /** An error counts as one open call for about a second. Otherwise a replica that fails fast would get all calls. */
   weight(now: number): number {
-    // A replica that has not answered since may still be at work on them, or hang.
+    // A replica that has not responded since these calls were abandoned may still be processing them, or may be hung.
     const abandoned = now < this.abandoned.until ? this.abandoned.count : 0;
     const held = this.calls.size + this.sockets + abandoned;
     if (now - this.#secondAt >= 2 * errorWeighsMs) return held;

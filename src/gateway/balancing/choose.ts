@@ -36,7 +36,10 @@ export class ReplicaPicker {
   }
 }
 
-/** The replicas in the best state that has any. A call waits for a full ready one and spares a sick one. */
+/**
+ * The replicas in the best state that any replica is in. A call waits for a full healthy replica rather than use an
+ * unhealthy one.
+ */
 export function candidates(
   replicas: readonly Replica[],
   fn: string | undefined,
@@ -59,7 +62,7 @@ function lighter(a: Replica, b: Replica, now: number): Replica {
   return b.weight(now) < a.weight(now) ? b : a;
 }
 
-/** What failed one replica may have failed its whole worker, so other workers come first. */
+/** The cause of a replica's failure may affect its entire worker, so replicas on other workers are preferred. */
 function awayFromFailures(replicas: readonly Replica[], call: Call, now: number) {
   const { tried } = call;
   if (tried.length === 0) return replicas;

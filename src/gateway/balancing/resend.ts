@@ -1,4 +1,4 @@
-// Decides whether a call is sent again after its connection broke (G5). The replica may have carried it out.
+// Decides whether a call is sent again after its connection broke (G5). The replica may already have executed it.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Call, Replica } from "./call.ts";
@@ -8,19 +8,22 @@ export type NoResend = "unsafe" | "large" | "twice" | "budget";
 
 const idempotentMethods = new Set(["GET", "HEAD", "OPTIONS", "PUT", "DELETE"]);
 
-/** Whether the caller or the function has said that a second run does no harm. */
+/** Whether the caller or the function has declared the call idempotent. */
 export function isRepeatable({ request }: Call, replica: Replica): boolean {
   if (request.hasIdempotencyKey) return true;
   if (request.fn === undefined) return idempotentMethods.has(request.method);
   return replica.listing.version.functions.some((one) => one.name === request.fn && one.repeatable);
 }
 
-/** The budget of one service. It keeps a service that breaks its calls from getting twice the load. */
+/** The retry budget of one service. It keeps resends from doubling the load on a service whose calls are failing. */
 export class Resends {
   #saved = 0;
   #free: number = limits.resendsPerSecond;
   #freeAt = 0;
-  /** A replica that dies breaks all its calls at once. That is one event, and the budget does not pay for it. */
+  /**
+   * A replica that dies breaks all its calls together. That is a single event, so those resends are not charged to the
+   * budget.
+   */
   readonly #bursts = new WeakMap<Replica, { readonly at: number; left: number }>();
 
   /** Each new call earns a share of a resend. */
@@ -28,7 +31,10 @@ export class Resends {
     this.#saved = Math.min(limits.resendsSavedMax, this.#saved + 1 / limits.callsPerResend);
   }
 
-  /** Returns undefined, and pays, if the call is to be sent again. The replica must still count the call. */
+  /**
+   * Returns undefined, and charges the budget, if the call is to be sent again. The call must still be counted at the
+   * replica.
+   */
   decide(call: Call, replica: Replica, now: number): NoResend | undefined {
     if (!isRepeatable(call, replica)) return "unsafe";
     if (!call.port.hasBody()) return "large";

@@ -1,4 +1,4 @@
-// One service as a gateway has it: what the table says, and what the gateway has counted across tables.
+// A gateway's state for one service: its entry in the routing table, and the counters that persist across tables.
 
 import { limits } from "../../protocol/limits.ts";
 import type { TableService, TableWorker } from "../../protocol/services/gateway-views.ts";

@@ -1,4 +1,4 @@
-// Looks up in one table (G1) which service a name, a function or a route leads to.
+// Resolves a name, a function or a route to a service in one routing table (G1).
 
 import type { Table } from "../../protocol/services/gateway-views.ts";
 
@@ -32,7 +32,10 @@ export class Directory {
       routes.sort((a, b) => b.path.length - a.path.length);
   }
 
-  /** A standby or a former leader may send an older table. Another journal's table always counts. */
+  /**
+   * A standby or a former leader may send an older table, which is ignored. A table from another journal is always
+   * accepted.
+   */
   isReplacedBy({ journalId, index, rewound }: Table): boolean {
     return journalId !== this.table.journalId || index >= this.table.index || rewound === true;
   }

@@ -4,7 +4,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Call } from "./call.ts";
 
 export class WaitQueue {
-  /** Calls that come back from a replica have had their turn once. They go first, and are never turned away. */
+  /** Calls that return from a replica have already waited once. They go first, and are never rejected. */
   readonly #returned = new Set<Call>();
   readonly #fresh = new Set<Call>();
 

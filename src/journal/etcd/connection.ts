@@ -57,12 +57,12 @@ export class EtcdConnection {
       this.#end = resolve;
     });
     const settings = { enablePush: false, initialWindowSize: windowBytes };
-    // The check is written out, or NODE_TLS_REJECT_UNAUTHORIZED=0 would let anybody pose as the journal.
+    // Verification is explicit, because NODE_TLS_REJECT_UNAUTHORIZED=0 would otherwise let anyone impersonate etcd.
     const checked = { ...tls, rejectUnauthorized: true };
     this.#session = connect(endpoint, { ...checked, settings, maxSessionMemory });
     this.closed = new Promise((resolve) => this.#session.once("close", () => resolve()));
     this.#session.on("connect", () => {
-      // A socket keeps connecting after its session was destroyed, and succeeds when a cut heals.
+      // A socket keeps connecting after its session was destroyed, and succeeds when a network partition heals.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
     });
     this.#session.on("error", (error) => this.destroy(error));

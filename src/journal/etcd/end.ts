@@ -1,7 +1,7 @@
 // Ends a journal in etcd permanently, because it continues in SQLite (M3).
 //
-// Every call of every version compares the key that holds the journal's id. So one write to that key stops the
-// masters that run, and keeps out those that start. The batches stay.
+// Every call of every version compares the key that holds the journal's id. So one write to that key stops running
+// masters, and prevents new ones from starting. The batches are not deleted.
 
 import { JournalHalt } from "../halt.ts";
 import type { EncodedBatch } from "../journal.ts";

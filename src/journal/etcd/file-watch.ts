@@ -32,7 +32,7 @@ export class FileWatch {
   #isRefusing = false;
   /** The endpoints that did not answer the last poll. */
   #missed: readonly string[] = [];
-  /** Those that missed the poll before it too. One miss may only be a busy moment. */
+  /** The endpoints that missed the previous poll too. A single miss may only mean that the member was busy. */
   silent: readonly string[] = [];
 
   constructor(client: EtcdClient, clock: Clock) {

@@ -29,7 +29,10 @@ export function etcdLogins(url: string, source?: UrlSource): Logins<EtcdConfig> 
   return new Logins({ url, source, parse, changeOf });
 }
 
-/** Members come and go, so one common endpoint is enough. A running master keeps the endpoints that it began with. */
+/**
+ * Members are added and removed, so one common endpoint is enough. A running master keeps the endpoints that it started
+ * with.
+ */
 function changeOf(first: EtcdConfig, next: EtcdConfig): string | undefined {
   const isSame = first.endpoints.some((endpoint) => next.endpoints.includes(endpoint));
   if (!isSame || first.prefix !== next.prefix) return "names another etcd cluster or prefix";

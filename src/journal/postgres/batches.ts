@@ -14,8 +14,8 @@ const sliceRows = 1_000;
 const trimBytesMax = 64 * 1024 * 1024;
 
 export function batchesLayout(schema: Sql): Sql {
-  // The lock keeps a late append out of a slot that a trim is emptying. The function's plans are kept, and one
-  // that was made for a nearly empty table would scan all of it.
+  // The lock keeps a late append out of a slot that a trim is emptying. The function's query plans are cached, and a
+  // plan that was made for a nearly empty table would use a sequential scan.
   return sql`
     create table ${schema}.batches (
       index bigint primary key, term bigint not null, total bigint not null,
@@ -40,7 +40,7 @@ export function insertBatch(database: Database, batch: EncodedBatch): Promise<bo
   return database.callAppend([index - 1, previousHash, term, hash, batchId, bytes]);
 }
 
-/** Needs all that an append needs, but stores nothing, because no batch has this index. */
+/** Requires the same privileges and resources as an append, but stores nothing, because no batch has this index. */
 export async function probeAppend(database: Database): Promise<void> {
   await database.append(sql`select ${database.schema}.append(-1, '', 0, '', '', '')`);
 }

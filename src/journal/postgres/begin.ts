@@ -1,5 +1,5 @@
-// Creates a journal that starts at a later index, for a move from SQLite (M3). The move first reserves the schema:
-// it has the journal's id then, but no row in `batches`, so no master can open it or found another cluster there.
+// Creates a journal that starts at a later index, for a move from SQLite (M3). The move first reserves the schema. The
+// schema then has the journal's id but no row in `batches`, so no master can open it or create another cluster in it.
 
 import type { StoredBatch } from "../journal.ts";
 import { selectEnds } from "./batches.ts";
@@ -7,17 +7,17 @@ import type { Database } from "./database.ts";
 import { createJournal, findOwner } from "./layout.ts";
 import { sql } from "./sql.ts";
 
-/** A repeat changes nothing. Returns false if the schema has another journal, or if this one has begun. */
+/** Idempotent. Returns false if the schema has another journal, or if this journal already has batches. */
 export async function reserveSchema(database: Database, journalId: string): Promise<boolean> {
   await createJournal(database, journalId, sql`delete from ${database.schema}.batches`);
   return (await findOwner(database)) === journalId && !(await selectEnds(database));
 }
 
-/** A repeat changes nothing, however far the journal has grown. Returns false if it began with another batch. */
+/** Idempotent, however far the journal has grown. Returns false if it began with another batch. */
 export async function beginPostgresJournal(database: Database, first: StoredBatch) {
   const { schema } = database;
   const { journalId, index, term, hash, batchId, encoded } = first;
-  // A repeat writes too, because the first try may not have reached a standby.
+  // A retry writes again, because the first try may not have reached a standby.
   const rows = await database.write(sql`
     with claimed as (
       update ${schema}.cluster set begun = ${hash}, trimmed = ${index - 1}

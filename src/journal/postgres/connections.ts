@@ -29,7 +29,7 @@ export function connect(logins: Logins<PostgresConfig>, clock: Clock): Database 
   const appends = new Connection(server, clock, callMs);
   const reads = new Connection(server, clock, callMs);
   const bulk = new Connection(server, clock, bulkCallMs);
-  // A write that was given up may wait for a standby for hours. This lock keeps more from joining it.
+  // An abandoned write may wait for a standby for hours. This lock keeps more writes from piling up behind it.
   const lock = sql`select ${durably}, pg_advisory_xact_lock(${randomInt(2 ** 47)})`;
   return {
     schema: server.schema,
@@ -181,7 +181,7 @@ class Connection {
       why: "its owner closed it",
       todo: "Reopen it",
     });
-    // The goodbye keeps a complaint out of the server's log. Nobody waits for the response.
+    // A clean disconnect avoids an error in the server's log. The response is not awaited.
     void this.#client?.end();
     this.#destroy();
   }

@@ -1,4 +1,5 @@
-// Tells a schema from its copies. A dump copies every row, and a snapshot or a branch even the system identifier.
+// Distinguishes a schema from its copies. A dump copies every row, and a snapshot or a branch copies even the system
+// identifier.
 
 import type { Database } from "./database.ts";
 import { sql } from "./sql.ts";

@@ -46,7 +46,7 @@ export async function dial(config: Target, { signal, onRefusal }: DialOptions): 
     // A wrong password is not sent again without TLS.
     if (!mayChange || kind !== "refused" || code === "28P01" || code === "3D000") throw error;
     return attempt(config, !hasTls, options).catch((second: unknown) => {
-      // The server's own refusal says more than its lack of TLS, or than its demand for it.
+      // The server's own refusal is more informative than an error that it lacks or requires TLS.
       const next = new DatabaseFailure(config.address, second).code;
       throw code !== "" && (next === "" || (hasTls && next === "28000")) ? error : second;
     });
@@ -62,7 +62,7 @@ async function attempt(config: Target, hasTls: boolean, { signal, onRefusal }: A
     getTypeParser: (id): unknown =>
       id === INT8 || id === NUMERIC ? Number : pg.types.getTypeParser(id),
   };
-  // The driver binds the channel if it can, but never insists.
+  // The driver uses channel binding if it is available, but cannot require it.
   const binding = { isBegun: false, isOffered: false, isDone: false };
   let method: AuthMethod = "none";
   const checkLogin = (isBound: boolean): void => {
@@ -76,7 +76,7 @@ async function attempt(config: Target, hasTls: boolean, { signal, onRefusal }: A
   };
   const login = { host, port, user, database, password, enableChannelBinding: bindsChannel };
   const session = { options, types, application_name: config.applicationName };
-  // Gateways drop a connection that is silent for minutes, as a standby's for appends is.
+  // Network gateways drop a connection that is idle for minutes, as a standby's connection for appends is.
   const probes = { keepAlive: true, keepAliveInitialDelayMillis: 30_000 };
   const client = new pg.Client({ ...login, ...session, ...probes, ssl: hasTls && tlsOf(config) });
   client.connection.on("authenticationSASL", ({ mechanisms }: { mechanisms: string[] }) => {

@@ -1,4 +1,4 @@
-// Sorts the failures of PostgreSQL by their remedy. The driver's own error is never passed on, because its fields
+// Classifies the failures of PostgreSQL by their remedy. The driver's own error is never passed on, because its fields
 // may quote a statement or a row.
 
 import { asError } from "../../lib/as-error.ts";
@@ -6,7 +6,7 @@ import { ifReadOnly } from "../../locations/journal-advice.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
-/** After `away`, a write may have landed or may still land. After the other kinds it has not. */
+/** After `away`, a write may have committed or may still commit. After the other kinds it has not committed. */
 export type FailureKind = "away" | "refused" | "read_only" | "full";
 
 export class DatabaseFailure extends EngineUnavailable {
@@ -51,7 +51,10 @@ const replica = "it is a read-only replica, and the URL must point to the primar
 
 type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
 
-/** A pooler may have one code for all of its errors, and the driver has none. */
+/**
+ * Messages are matched too, because a pooler may use one code for all of its errors, and the driver's errors have no
+ * code.
+ */
 const remedies: readonly Remedy[] = [
   [/^53100/, "full", "Increase the database's disk space."],
   [/^25006/, "read_only", ifReadOnly],

@@ -27,7 +27,7 @@ export async function readIdentity(database: Database): Promise<Identity> {
   return selectIdentity(database);
 }
 
-/** A statement after which the next master takes the journal for a copy. */
+/** A statement that makes the next master treat the journal as a copy. */
 export function breakSeal(schema: Sql): Sql {
   return sql`delete from ${schema}.memos where name = 'seal'`;
 }

@@ -10,7 +10,7 @@ import { failureKindOf } from "./errors.ts";
 const refusalsMax = 5;
 const windowMs = 150_000;
 const pauses = { firstMs: 2_000, factor: 4, maxMs: 40_000 };
-/** How long a login waits for the verdict on the previous one, which may hang at a host that has vanished. */
+/** How long a login waits for the result of the previous login, which may hang if its host has vanished. */
 const turnMs = 1_000;
 
 export const backoffAdvice = `A master repeats a refused login at most ${refusalsMax} times in ${windowMs / 1000} s.`;

@@ -1,5 +1,5 @@
-// The table `memos`, for the short texts that a master on another engine remembers in its folder, and for the
-// masters' addresses.
+// The table `memos`, for the masters' addresses and for the short strings that a master on another engine stores in its
+// data directory.
 
 import type { Database } from "./database.ts";
 import { sql, type Sql } from "./sql.ts";

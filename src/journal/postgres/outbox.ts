@@ -201,7 +201,7 @@ export class OutboxTable {
       await this.#database.write(enqueueFunction(schema));
   }
 
-  /** Makes the rows that have waited for a subscriber new again, so that they precede all later rows. */
+  /** Resets the rows that were waiting for a subscriber to new, so that they are read before all later rows. */
   async wake(addresses: readonly string[]): Promise<void> {
     await this.#database.write(sql`
       update ${this.#table} set retry = '-infinity', code = null, error = null
@@ -266,8 +266,8 @@ export class OutboxTable {
   }
 
   /**
-   * Parses the options of every refused row before that place, so it is slow if there are many. It also parses the
-   * inputs of the tasks in `keyFields`, which names the field that each takes its key from.
+   * Parses the options of every refused row before that position, so it is slow if there are many. It also parses the
+   * inputs of the tasks in `keyFields`, which names the field that each task takes its key from.
    */
   async refusedGroups(
     place: number,

@@ -1,5 +1,6 @@
-// The table `parts`, a store of objects. A call moves one part, so that the other users of the connection get
-// their turn. Each row has the size of its whole object, and an object exists only while it has all of its parts.
+// The table `parts`, an object store. A call transfers one part, so that it does not block the other users of the
+// connection for long. Each row has the size of the entire object, and an object exists only while it has all of its
+// parts.
 
 import { StoreUnavailable } from "../../lib/objects/object-store.ts";
 import type { GetOptions, ListedObject } from "../../lib/objects/object-store.ts";
@@ -105,7 +106,10 @@ class PartsStore implements ObjectStore {
   }
 }
 
-/** Yields the last part only after the source has ended well. The buffer of a part is used again for the next. */
+/**
+ * Yields the last part only after the source has ended without an error. The buffer of a part is reused for the next
+ * part.
+ */
 async function* partsOf({ size, chunks }: ObjectBody): AsyncIterable<Uint8Array> {
   const part = Buffer.allocUnsafe(Math.min(size, partBytes));
   let [filled, total] = [0, 0];

@@ -1,4 +1,4 @@
-// Refuses a database that cannot keep a journal's promises.
+// Refuses a database that cannot provide a journal's guarantees.
 
 import type { Database } from "./database.ts";
 import { unusable } from "./errors.ts";

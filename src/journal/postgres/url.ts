@@ -52,10 +52,13 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 const understood =
   /^(host(addr)?|port|user|password|dbname|options|(fallback_)?application_name|skein_schema|durability|channel_binding|require_auth|requiressl|ssl(|mode|accept|rootcert|cert|key|password|crl|_m(in|ax)_protocol_version))$/;
-/** These tune the pools and timeouts of other clients, so that an application's URL works unchanged. */
+/**
+ * These parameters tune the pools and timeouts of other clients. They are ignored, so that an application's URL works
+ * unchanged.
+ */
 const forOthers =
   /^(schema|search_path|pgbouncer|supa|workaround|prepare(d_statements)?|serverVersion|charset|max|min|[tT]ime[zZ]one|pool\w*|\w+_(timeout|lifetime)|connection_limit|statement_cache_size|keepalives\w*|(client_)?encoding|target_session_attrs|uselibpqcompat|sslnegotiation)$/;
-/** The rest of libpq's parameters, with the values that ask for nothing that Skein lacks. */
+/** The remaining parameters of libpq, each with the values that require no feature that Skein lacks. */
 const ofLibpq: readonly (readonly [name: RegExp, harmless: RegExp])[] = [
   [/^(krbsrvname|gsslib|gssdelegation|sslcompression|sslsni|load_balance_hosts)$/, /^/],
   [/^gssencmode$/, /^(disable|prefer)$/],

@@ -1,5 +1,5 @@
-// Measures the live bytes of Skein's tables in one statement. The size of their files would not do, because
-// PostgreSQL keeps the room of deleted rows for new ones. The outbox belongs to the application, and does not count.
+// Measures the live bytes of Skein's tables in one statement. Their file sizes would be misleading, because PostgreSQL
+// keeps the space of deleted rows for reuse. The outbox belongs to the application, and does not count.
 
 import { batchesBytes, batchesBytesUpTo } from "./batches.ts";
 import { bytesAfter, olderCheckpoint } from "./checkpoints.ts";

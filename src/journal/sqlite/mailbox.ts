@@ -13,7 +13,10 @@
 
 import type { AppendResult, EncodedBatch } from "../journal.ts";
 
-/** The size of a few requests. A larger batch means that the main thread has better things to do than wait. */
+/**
+ * The size of a few requests. A larger batch means that the main thread is busy, and should not block during the
+ * commit.
+ */
 export const mailboxBytesMax = 2_048;
 
 const [closed, posted, empty, late] = [0, 1, 2, 3];

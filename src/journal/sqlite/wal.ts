@@ -28,7 +28,7 @@ const copyEveryBytes = 16 * 1024 * 1024;
 const restBytesMax = 8 * 1024 * 1024;
 /** Batches of this size in total are copied faster than the reader thread starts. */
 const fewBytesMax = 2 * 1024 * 1024;
-/** Standbys only read briefly, so a few quick retries find a moment without a reader. */
+/** Standbys only read briefly, so one of a few quick retries usually finds no reader. */
 const [quickTries, quickMs] = [3, 50];
 /** The retry interval for a blocked restart while nothing is appended. */
 const againMs = 10_000;
