@@ -1,6 +1,7 @@
 // The names of the options that definitions, submits and enqueues have in common.
 //
-// They are spelled out, because the table of job fields would be a tenth of a producer's bundle. The compiler compares them.
+// They are listed explicitly, because importing the table of job fields would add a tenth to a producer's bundle. The
+// compiler checks that the two agree.
 
 import type { OptionRow } from "../protocol/model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";

@@ -1,4 +1,4 @@
-// Reads limits and their uses as programs write them. A program without types may pass anything.
+// Parses limits and their uses as programs write them. A program without types may pass anything.
 
 import { parseRate } from "../protocol/units/rate.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -119,7 +119,7 @@ function useOf(given: unknown): GivenUse {
       `perInput of limit ${limit.name} must be true or false.`,
       "Set the cost in cost.",
     );
-  // A field that a response lacks must not pass for the default of 1.
+  // An undefined cost, such as a field that is missing from a response, must not silently become the default of 1.
   if ("cost" in members && cost === undefined) fittingCostOf(limit, cost, false);
   if (cost !== undefined || perInput) checkHasRate(limit);
   if (limit.per === "key" && key === undefined) {

@@ -63,7 +63,7 @@ function specWith<Own>(
   }
   const timeouts = merged(policy.timeouts, options.timeouts);
   const retry = merged(policy.retry, options.retry);
-  // The definition's maximum was chosen for its own backoff, and would cut the list unnoticed.
+  // The definition's maximum was chosen for its own backoff, and would silently cap the delays in the list.
   const backoffMax = (Array.isArray(options.retry?.backoff) ? options.retry : retry).backoffMax;
   const needs = merged(policy.needs, options.needs);
   checkNames("timeouts.", timeouts, Object.keys(taskPolicyNames.timeouts), ["silence"]);
@@ -247,7 +247,7 @@ function toConcurrency(concurrency: TaskConcurrency): GivenConcurrency {
   return defined({ key, limit: hold ? 1 : implied, rate, hold: hold ?? undefined });
 }
 
-/** A manifest does not tell an empty prefix from none. */
+/** A manifest does not distinguish an empty prefix from a missing one. */
 function withoutEmptyPrefix(keysFrom: KeysFrom): KeysFrom {
   const { key } = keysFrom;
   return key?.prefix === "" ? { ...keysFrom, key: { from: key.from } } : keysFrom;
@@ -277,7 +277,7 @@ function memory(size: string | number, what: string): number {
   return thousandths(parseMemoryMiB(size, what), what);
 }
 
-/** Amounts travel as whole thousandths, rounded up: a task never gets less than it asked for. */
+/** Amounts are sent as integer thousandths, rounded up, so that a task never gets less than it asked for. */
 function thousandths(amount: number, what: string): number {
   if (Number.isFinite(amount) && amount >= 0) return Math.ceil(amount * 1_000 - 1e-6);
   throw new SkeinError("invalid", `${what}: ${String(amount)} is not a valid amount.`, {

@@ -1,4 +1,4 @@
-// The error that `ctx.retryAfter` returns, and the reader of what a service has said about when to come back.
+// The error that `ctx.retryAfter` returns, and the parser for retry times such as the value of a `Retry-After` header.
 
 import { limits } from "../protocol/limits.ts";
 import { duration } from "../text/format.ts";
@@ -57,7 +57,7 @@ function msUntil(when: RetryTime, now: number): number {
   if (when instanceof Date) return when.getTime() - now;
   const text = typeof when === "string" ? when.trim() : "";
   if (/^\d+(?:\.\d+)?$/.test(text)) return Number(text) * 1_000;
-  // `Date.parse` finds a date in almost any text, and takes the oldest form of HTTP as local time.
+  // `Date.parse` finds a date in almost any string, and reads HTTP's oldest date format (asctime) as local time.
   if (/^[A-Z][a-z]{2,8},? [\w -]{6,12} \d\d:\d\d:\d\d (?:GMT|\d{4})$/.test(text))
     return Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) - now;
   return msOfWords(text) ?? (exactTime(text) ?? NaN) - now;

@@ -1,4 +1,4 @@
-// Tells whether Node's `fetch` would connect as a link does: directly, and with the default TLS options.
+// Detects whether Node's `fetch` would connect as a link does: directly, and with the default TLS options.
 //
 // A program may give `fetch` an outbound proxy, its own certificates or a mock. A link would silently bypass all of
 // these, and take the token along. An option could not replace this check, because that setup is often outside the
@@ -19,7 +19,8 @@ export function isFetchDirect(): boolean {
 
 /**
  * Whether `fetch` is Node's own, and has not been loaded yet. Loading it takes longer than the rest of a short program.
- * The source of the function shows a replacement of any age, because only Node's own can load an internal module.
+ * The function's source reveals a replacement whenever it was made, because only Node's own `fetch` can load an internal
+ * module.
  */
 export function isFetchUnused(): boolean {
   if (dispatcherKeys.some((key) => key in globalThis)) return false;

@@ -28,7 +28,7 @@ import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protoco
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
 import { isPlainLoopback, type ClusterAddress } from "./cluster-address.ts";
 
-/** A wait has no time limit as a call. So its request ends this long after it should have, at the latest. */
+/** A long poll has no call timeout, so its request is aborted when it is overdue by this much. */
 const overdueMsMax = 30_000;
 /** Frameworks such as Next.js would otherwise cache the response to a read. */
 const always = { redirect: "manual", cache: "no-store" } as const;

@@ -92,7 +92,7 @@ function showItem({ event, data }: Message): string {
 async function relay(send: SendNamed, request: Request, path: string, show: Show) {
   const closed = new AbortController();
   const signal = AbortSignal.any([closed.signal, request.signal]);
-  // The delays differ, so that the pages do not all return at once after a failover.
+  // The delay is jittered, so that the pages do not all reconnect at the same time after a failover.
   const retry = `retry: ${500 + Math.floor(Math.random() * 1_000)}\n\n`;
   const texts = textsOf(() => openEvents(send, path, { signal }), show);
   let first: string;
@@ -118,7 +118,7 @@ async function relay(send: SendNamed, request: Request, path: string, show: Show
   return new Response(body, { headers });
 }
 
-/** A tick becomes an event without data, which keeps proxies from timing out and shows a page that has closed. */
+/** A tick becomes an event without data, which keeps proxies from timing out and detects a page that has closed. */
 async function* textsOf(
   open: () => Promise<ResponseBody>,
   show: Show,

@@ -1,5 +1,5 @@
 // The table of named alerts (X11). The health checks, the journal, hooks and incident reports take an alert's level,
-// delay and advice from here. test/deploy.test.ts holds the runbooks and the Prometheus rules to it.
+// delay and advice from here. test/deploy.test.ts checks that the runbooks and the Prometheus rules match this table.
 
 import type { AlertLevel } from "./model/alerts.ts";
 
@@ -22,7 +22,10 @@ export interface AlertDefinition {
   readonly rule?: "warning" | "critical";
   /** A restart or a short pause can cause it, so it is recorded after `alertGraceMs` instead of `alertAfterMs`. */
   readonly hasGrace?: true;
-  /** The state alone shows it, so a standby and a point-in-time query evaluate it instead of repeating its record. */
+  /**
+   * The alert can be computed from the state alone, so a standby and a point-in-time query evaluate it instead of using
+   * its record.
+   */
   readonly isOfState?: true;
   /** It keeps tasks waiting. With any other alert, a backlog is normal (X13). */
   readonly blocksTasks?: true;

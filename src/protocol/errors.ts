@@ -507,7 +507,7 @@ export function lacksRoom({ code }: SkeinError): boolean {
   return code === "overloaded" || code === "queue_full";
 }
 
-/** A lack of room is no outage, because the work that takes the room may need the caller's permit. */
+/** Running out of capacity is not an outage, because the work that uses the capacity may need the caller's permit. */
 const outageCodes: readonly ErrorCode[] = [
   "unreachable",
   "not_leading",

@@ -51,7 +51,7 @@ export type EventKind = (typeof eventKinds)[number];
 export const eventLevels = ["info", "warn", "bad"] as const;
 export type EventLevel = (typeof eventLevels)[number];
 
-/** What code needs to know of a row, so that it never reads the row's text. Archives store this as JSON. */
+/** The structured fields of a row, so that code never has to parse the row's text. Archives store this as JSON. */
 export interface EventFacts {
   /** With `app.changed` about a worker: the version that it runs from now on. */
   readonly version?: string;
@@ -82,7 +82,7 @@ export function isEventKind(text: string): text is EventKind {
   return eventKinds.some((kind) => kind === text);
 }
 
-/** Each group is pruned by itself, so that a flood in one cannot push out another. Archives store the numbers. */
+/** Each group is pruned separately, so that a flood in one cannot evict another. Archives store the numbers. */
 export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3, apps: 4 } as const;
 
 export function eventGroupOf(kind: EventKind): number {

@@ -30,7 +30,7 @@ export function rememberedSize(
     try {
       if (given !== known) writeWholeSync(file, `${given}\n`);
     } catch (error) {
-      // The master must start all the same, because a smaller size is a way to make room on a full disk.
+      // The master must start anyway, because a smaller size is a way to free space on a full disk.
       const text = `failed to save the ${store}'s size; pass ${flag} again at the next start`;
       log.warn(text, { error });
     }

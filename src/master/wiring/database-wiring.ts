@@ -1,4 +1,4 @@
-// Connects the parts that keep logs and addresses in PostgreSQL, and watch its room.
+// Connects the parts that keep logs and addresses in PostgreSQL, and that monitor its space.
 
 import { join } from "node:path";
 import { bytesPerLeanJob, bytesPerRun } from "../../core/columns.ts";
@@ -104,7 +104,10 @@ function backlogBytes({ bytes, finished }: State): number {
   return Math.max(0, bytes - finished.size * (bytesPerLeanJob + bytesPerRun));
 }
 
-/** The values of a deleted job stay in the list during their grace. An unused bundle stays for weeks, so it counts. */
+/**
+ * The values of a deleted job stay listed during their grace period. An unused bundle stays for weeks, so it counts as
+ * needed.
+ */
 function neededPayloadBytes({ store, payloads }: State): number {
   let bytes = store.bytes.database;
   for (const [hash, { uses, bundle }] of payloads) {

@@ -50,7 +50,7 @@ export function wireLeadership(wiring: Wiring): Leadership {
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
       const { presence } = parts();
-      // A failed dial proves nothing there. If the leader is dead, its silence leads to the election.
+      // Behind a router, a failed dial proves nothing. If the leader is dead, its silence leads to an election.
       if (presence && isBehindRouter) return presence.askNamesake(() => done(true));
       const own = { token, dialer, journalId: stores.journal.journalId, identity };
       // Skip this master's own addresses. They were checked before it listened, and now it would only reach itself.

@@ -23,7 +23,7 @@ export interface OrderedRange extends AssignedRange {
   readonly hasNext?: boolean;
 }
 
-/** Gives each member a range of its own, and brings those of a batch together. */
+/** Gives each member its own range, and makes the ranges of one batch adjacent. */
 export function inBatches(state: State, starts: readonly AssignedRange[]): OrderedRange[] {
   const groups: AssignedRange[][] = [];
   const byBatch = new Map<InputBatch, AssignedRange[]>();
@@ -46,7 +46,7 @@ export function inBatches(state: State, starts: readonly AssignedRange[]): Order
   });
 }
 
-/** The head comes first, because the leader and the worker must book the batch in the same name. */
+/** The head comes first, because the leader and the worker must account for the batch under the same task. */
 function rangesOf(
   state: State,
   batch: InputBatch,

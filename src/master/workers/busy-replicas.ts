@@ -1,9 +1,9 @@
-// Tells a replica that works from one that hangs (V9). With one thread, neither answers its checks. Only the
-// gateways know whether it has a call.
+// Distinguishes a busy replica from a hung one (V9). If it is single-threaded, it responds to health checks in neither
+// case. Only the gateways know whether it is handling a call.
 //
 // - A replica that has a call when its checks go unanswered gets the service's timeout. That time restarts
 //   with each answer to a slow call, but not with a new call, so that callers cannot keep a hung replica alive.
-// - A replica that is sick stays so until it passes a check.
+// - An unhealthy replica stays unhealthy until it passes a check.
 
 import { replicaKey } from "../../core/services/service.ts";
 import type { ReplicaAttempt } from "../../core/services/serving.ts";
@@ -17,11 +17,14 @@ export interface ReplicaWork {
 }
 
 export interface LateReplica extends ReplicaAttempt, ReplicaWork {
-  /** The result of the last poll, if its checks were unanswered then too. */
+  /** The result of the last poll, if the replica's checks were unanswered then too. */
   readonly until: number | undefined;
 }
 
-/** Returns the time until which a replica with unanswered checks counts as busy. It is in the past for a sick one. */
+/**
+ * Returns the time until which a replica with unanswered checks counts as busy. For an unhealthy replica, it is in the
+ * past.
+ */
 export function busyUntil(state: State, replica: LateReplica, now: number): number {
   const { job, task, attempt, hasCalls, isProgressing, until } = replica;
   const serves = state.jobs.get(job)?.spec.serves;

@@ -128,7 +128,7 @@ export class Conditions {
   }
 }
 
-/** A healthy store is worth no entries. A refusal needs no handling, because the worker repeats its list. */
+/** Nothing is journaled while the store is healthy. A refusal needs no handling, because the worker repeats its list. */
 export function lendWaitingResults(
   { blobs, loop }: SessionsPorts,
   worker: number,
@@ -139,7 +139,10 @@ export function lendWaitingResults(
   loop.request({ kind: "resultsWait", worker, attempts }, 64 * attempts.length, () => {});
 }
 
-/** Most loads change nothing, and cost no request. A refusal needs no handling, because the worker repeats its list. */
+/**
+ * Most load reports change nothing, and cause no request. A refusal needs no handling, because the worker repeats its
+ * list.
+ */
 export function lendForRoom({ loop }: SessionsPorts, worker: number, load: WorkerLoad): void {
   const attempts = load.unstored?.filter(({ awaitsRoom }) => awaitsRoom === true) ?? [];
   const request = { kind: "roomWaits", worker, attempts } as const;

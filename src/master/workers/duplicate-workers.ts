@@ -39,8 +39,9 @@ export class DuplicateWorkers {
   }
 
   /**
-   * A copy of a machine's memory has even the same incarnation. One process closes its old session before it
-   * registers on a new one, so an answer there proves a copy. The registration does not wait for it.
+   * A clone of a machine's memory even has the same incarnation. A single process closes its old session before it
+   * registers on a new one, so a response on the old session proves that there is a clone. The registration does not wait
+   * for that response.
    */
   registers(newcomer: WorkerSession, holder: WorkerSession | undefined): void {
     if (holder === newcomer || holder?.incarnation !== newcomer.incarnation) return;

@@ -6,9 +6,9 @@ import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts } from "./session-ports.ts";
 
 /**
- * Dials a worker's port to learn whether its process is alive (W5). Only workers on the master's `own`
- * network are dialed. Behind a tunnel or in a container the address means another place, and a refusal there
- * would make a live worker look dead. Those workers are judged by silence alone.
+ * Dials a worker's port to learn whether its process is alive (W5). Only workers on the master's `own` network are
+ * dialed. Behind a tunnel or in a container, the address leads to a different host, whose refusal would make a live
+ * worker look dead. Those workers are judged by silence alone.
  */
 export function exitDial(own: string): SessionsPorts["dial"] {
   return ({ address, network }, done) => {

@@ -1,4 +1,4 @@
-// Says which devices an assigned task has, or waits for. Only the leader's memory knows that.
+// Reports which devices an assigned task holds or is waiting for. This information exists only in the leader's memory.
 
 import { stateOf, workerOf } from "../../core/columns.ts";
 import type { Reason } from "../../core/explain/explain.ts";

@@ -26,7 +26,7 @@ interface BoundSessions {
 
 /** The leader's record of whether a worker is alive. */
 interface Watch {
-  /** It is in the future while a resting worker owes no frame. */
+  /** It is in the future while the worker is resting and no frame is expected from it. */
   heardAt: number;
   silent: boolean;
   losing: boolean;
@@ -35,7 +35,10 @@ interface Watch {
 
 /** How often deadlines are checked while one is near. A check that is later than this follows a stall. */
 const tickMs = 250;
-/** Workers ping once per second. Up to this silence, one check per second still comes before every deadline. */
+/**
+ * Workers ping once per second. While a worker's silence is below this, one check per second is enough to meet every
+ * deadline.
+ */
 const overdueMs = limits.suspectAfterMs / 2;
 
 export class WorkerLiveness {
@@ -96,7 +99,7 @@ export class WorkerLiveness {
     if (watch) watch.heardAt = Math.min(watch.heardAt, this.#ports.clock.now());
   }
 
-  /** A resting worker has not woken. It is suspect, and the attempts that it was not sent are taken back (W19). */
+  /** A resting worker has not woken in time. It becomes suspect, and the attempts that it was not sent are revoked (W19). */
   overslept({ worker, incarnation, connection }: WorkerSession, unsent: readonly Returned[]): void {
     const { clock, loop } = this.#ports;
     const watch = this.#watches.get(worker);
@@ -127,7 +130,7 @@ export class WorkerLiveness {
     for (const worker of unwatched) this.watch(worker, now);
     const refuses = this.#ports.refusesSessions?.();
     for (const [worker, watch] of this.#watches) {
-      // The time in which a worker is turned away is not its silence.
+      // Time during which this master refuses the worker's sessions does not count as silence.
       if (refuses && !this.#sessions.isBound(worker)) watch.heardAt += tickMs;
       this.#check(worker, watch, now);
       isNear ||= now - watch.heardAt > overdueMs || !this.#sessions.isBound(worker);

@@ -1,4 +1,4 @@
-// What workers have lately said about their devices and their use. Only the leader has it, and only in memory.
+// The latest reports of workers about their devices and resource use. Only the leader has them, and only in memory.
 
 import type { Worker } from "../../core/state.ts";
 import { isAway } from "../../core/workers/worker.ts";

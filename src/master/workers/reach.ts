@@ -67,7 +67,7 @@ export class Reach {
     const ids = new Set(this.#current(this.#rejected).keys());
     for (const session of this.#sessions())
       if (session.hello && isTwoWay(session, now)) ids.add(session.hello.id);
-    // A script that has asked once and exited must not move the lead.
+    // A script that has asked once and exited must not cause a hand-over.
     const applicants = [...this.#current(this.#applicants)].filter(
       ([hash, { firstAt, lastAt }]) =>
         lastAt - firstAt >= limits.cutOffMs && !state.tokens.has(hash),

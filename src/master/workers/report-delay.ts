@@ -1,8 +1,9 @@
-// Decides whether a report may wait for the next batch, and its `recorded` for the next order (L12). A lone job then
-// costs one commit instead of two.
+// Decides whether a report may wait for the next batch, and whether its `recorded` acknowledgement may wait for the next
+// order (L12). A single job then costs one commit instead of two.
 //
-// A delay loses nothing: an outcome is not visible before it is durable, and the worker keeps it until then (W6). It
-// only must not hold anything up. So this lists the cases in which nothing waits, and any other report is urgent.
+// A delay loses nothing: an outcome is not visible before it is durable, and the worker keeps it until then (W6). But a
+// delay must not block anything. This file therefore lists the cases in which nothing is waiting, and treats any other
+// report as urgent.
 
 import type { ReportedBlock, ReportRequest } from "../../core/jobs/report.ts";
 import { isRoomAwaited } from "../../core/placement/awaited-room.ts";
@@ -14,8 +15,8 @@ import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 /** A larger batch is worth a commit of its own. */
 const waitingBytesMax = 32 * 1024;
 /**
- * How long `recorded` waits for an order. The shorter wait covers the commit of a job that a caller sends when it has
- * the last one's result. Even the longer wait ends well before the worker spools its report.
+ * How long `recorded` waits for an order. The shorter wait covers the commit of a job that a caller submits as soon as it
+ * has the previous job's result. Even the longer wait ends well before the worker spools its report.
  */
 const recordedWaitMs = { urgent: 5, other: 250 };
 

@@ -1,11 +1,12 @@
-// The rest of one worker's session (W19). While the worker has no attempts, the master sends `rest` in place of its
-// pings, and the worker only responds. All sessions are asked on the same tick, so each side wakes once per period.
+// The idle mode of one worker's session, called a rest (W19). While the worker has no attempts, the master sends `rest`
+// instead of pings, and the worker only responds. All sessions are asked on the same tick, so each side wakes once per
+// period.
 //
 // - An order is withheld until a resting worker has shown that it is alive. If it does not, its attempts are taken
 //   back. Only what was never sent is taken back, so that cannot start a job twice. Sending the order first would save
 //   a frame, but a worker that has started it and then frozen looks like one that has not read it.
 // - The worker is woken while the order's batch is being committed, so its response normally arrives before the order is durable.
-// - Time in which the worker owes no frame is not silence.
+// - Time during which no frame is expected from the worker does not count as silence.
 
 import type { Returned } from "../../core/jobs/give-back.ts";
 import { mayHoldData } from "../../core/data/holders.ts";
@@ -20,7 +21,7 @@ export interface RestPorts {
   send(messages: readonly SentMessage[], waitMs?: number): void;
   /** The rest is over, so the worker's silence counts from now at the latest. */
   onEnd(): void;
-  /** The worker is slow to wake. The cause may affect others, to which its attempts would move next. */
+  /** The worker is slow to wake. The cause may also affect the other workers, to which its attempts would move next. */
   onSlow(): void;
   /** The worker has not woken in time. It will never get the orders for these attempts. */
   onOverdue(unsent: readonly Returned[]): void;
@@ -164,9 +165,9 @@ export interface RestFacts {
 }
 
 /**
- * How often an idle worker is asked for a sign of life, or 0 if it must ping. The period is as short as that of pings
- * where a failure must be detected even in an idle cluster: a leader that is cut off hands over (L8), a worker
- * behind a router finds the next leader only by dialing again, and the copies on a silent worker must not count.
+ * How often an idle worker is asked for a heartbeat, or 0 if it must ping. The period is as short as the ping interval
+ * where a failure must be detected even in an idle cluster: a leader that is cut off hands over (L8), a worker behind a
+ * router finds the next leader only by reconnecting, and the copies on a silent worker must not count.
  */
 export function restPeriodMs(state: State, { id, leads, isPublic }: RestFacts): number {
   const worker = state.workers.get(state.workerNumbers.get(id) ?? 0);

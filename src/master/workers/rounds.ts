@@ -9,7 +9,7 @@ import type { Round } from "../../protocol/messages.ts";
 /** With the ranks added, the ports stay below those that Linux gives to outgoing connections. */
 const ports = { first: 21_000, count: 10_000 };
 
-/** Every master derives the same from the cluster's token, so the journal holds nothing secret. */
+/** Every master derives the same values from the cluster's token, so the journal holds nothing secret. */
 export function roundOf(clusterToken: string, job: Job, attempt: number): Round {
   const derive = (what: string) =>
     createHmac("sha256", clusterToken).update(`skein gang ${what} ${job.id} ${attempt}`).digest();
@@ -21,7 +21,7 @@ export function roundOf(clusterToken: string, job: Job, attempt: number): Round 
   };
 }
 
-/** A start order may be sent again after some members have ended, and must still say the same. */
+/** A start order may be resent after some members have ended, and must still list the same workers. */
 function workersOf(job: Job): number[] {
   const workers = Array.from({ length: job.tasks.count }, (_, rank) => workerOf(job.tasks, rank));
   for (const { task, worker } of job.gang?.ends ?? []) workers[task] = worker;

@@ -1,5 +1,5 @@
-// Passes what workers say about their replicas to the core, with the address at which other machines reach
-// them. It also keeps the cores that each replica uses and where it listens, which are never journaled.
+// Forwards workers' reports about their replicas to the core, with the address at which other machines reach them. It
+// also tracks each replica's CPU use and listening address, which are never journaled.
 //
 // - A worker repeats its whole list. The core hears only the items that differ from what it has heard.
 // - The list waits a moment for the check of the worker's port. Otherwise an old replica could leave in favor
@@ -26,7 +26,7 @@ const probeWaitMs = 2_000;
 const againMs = { first: 1_000, max: 60_000 };
 /** A worker measures each second, so an older figure is of a replica that has ended or is cut off. */
 const loadFreshMs = 5_000;
-/** The leader looks at a busy replica this often, and reminds the core of it less often. */
+/** How often the leader checks a busy replica, and how often it reports that replica to the core again. */
 const busyMs = { poll: 1_000, remind: 10_000 };
 
 type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & {
@@ -36,14 +36,14 @@ type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & 
 type ReplicaRoute = Omit<ReplicaEndpoint, "local">;
 const noWay: ReplicaRoute = { via: "", pin: "" };
 
-/** What one registration of a worker has said. */
+/** What a worker has reported since it last registered. */
 interface ServingReport {
   replicas: WorkerServing["replicas"];
   /** The port as JSON, to notice a change. */
   port: string;
   /** Undefined while the port is being checked. */
   way: ReplicaRoute | undefined;
-  /** What the core has heard, as JSON by `replicaId`. */
+  /** What has been passed to the core, as JSON by `replicaId`. */
   passed: Map<string, string>;
   /** By `replicaId`: the time until which a replica whose checks get no answer counts as busy. */
   busy: Map<string, number>;
@@ -198,7 +198,7 @@ export class ServingReplicas {
   }
 }
 
-/** A new leader that cannot reach a worker's port must not take the way from gateways that can. */
+/** A new leader that cannot reach a worker's port must not remove the route from gateways that can. */
 function wayBefore(state: State, { job, task, attempt }: ReplicaAttempt): ReplicaRoute | undefined {
   const service = state.services.get(state.jobs.get(job)?.spec.serves?.service ?? "");
   const record = service?.replicas.get(replicaKey(job, task));

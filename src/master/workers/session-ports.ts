@@ -54,7 +54,7 @@ export interface SessionsPorts extends OrderSecrets {
   ): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
-  /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */
+  /** Takes a `replicaId`. Without it, every replica whose checks get no response is unhealthy. */
   readonly workAt?: (replica: string) => ReplicaWork | undefined;
   /** Whether a client waits for the job's outcomes. Without it, none does. */
   readonly hasListener?: (job: number) => boolean;
@@ -62,11 +62,11 @@ export interface SessionsPorts extends OrderSecrets {
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */
   dial(worker: Pick<WorkerInfo, "address" | "network">, done: (answers: boolean) => void): void;
-  /** The masters come and go, which the welcome tells the workers. */
+  /** The masters are ephemeral. The welcome message passes this on to the workers. */
   readonly disposable?: boolean;
   /** The incarnations of the masters that workers must not be told about. */
   readonly unconfirmed?: () => ReadonlySet<string> | undefined;
-  /** Whether the router sends those who connect to a standby instead of this leader (L14). */
+  /** Whether the router sends new connections to a standby instead of this leader (L14). */
   isBypassed?(): boolean;
   /** Whether this leader refuses the sessions of its public port, because its lease has expired (D21). */
   refusesSessions?(): boolean;
@@ -96,7 +96,7 @@ export interface WorkerSession {
   /** Messages that arrived behind a registration that is not decided yet. */
   readonly early: WorkerMessage[];
   readonly openedAt: number;
-  /** It is in the future while a resting worker owes no frame. */
+  /** It is in the future while the worker is resting and no frame is expected from it. */
   heardAt: number;
   readonly rest: SessionRest;
   /** The last report that was not allowed to wait for another batch. */

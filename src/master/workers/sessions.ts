@@ -173,7 +173,10 @@ export class WorkerSessions {
     }
   }
 
-  /** Cuts the sessions whose tokens have ended. The worker dials again, and the auth check tells it why. */
+  /**
+   * Closes the sessions whose tokens are revoked or expired. The worker reconnects, and the auth check gives it the
+   * reason.
+   */
   tokensChanged(state: State): void {
     for (const session of this.#sessions.values()) {
       if (!this.#isAdmitted(state, session)) this.#cut(session);
@@ -184,7 +187,7 @@ export class WorkerSessions {
     return token === undefined || !checkToken(state.tokens.get(token), this.#ports.clock.wall());
   }
 
-  /** No entry records that an end date has passed, and a token may end between the auth check and the hello. */
+  /** No entry records an expiry, and a token may become invalid between the auth check and the hello. */
   #cutIfSpent(session: WorkerSession): void {
     const isAdmitted = (state: State) => this.#isAdmitted(state, session);
     this.#ports.loop.readDecided(isAdmitted, (admitted) =>
@@ -192,7 +195,7 @@ export class WorkerSessions {
     );
   }
 
-  /** The worker cannot come back, so its tasks need not wait for its silence to run out. */
+  /** The worker cannot reconnect, so its tasks need not wait for the silence timeout. */
   #cut(session: WorkerSession): void {
     const { connection, worker, incarnation } = session;
     const reason = "its token is no longer valid";

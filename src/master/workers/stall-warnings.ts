@@ -1,4 +1,4 @@
-// Tells hosted workers about the stalls that concern their app. An application has no operator who reads `skein status`.
+// Warns hosted workers about the stalls that concern their app. An application has no operator who reads `skein status`.
 //
 // A warning has the id of its alert, and a worker emits each id once. So the leader simply repeats it, which covers
 // a lost connection and a failover.
@@ -18,7 +18,10 @@ export class StallWarnings {
     this.#schedule = new WarningSchedule(send);
   }
 
-  /** Call this once per second, with the stalls of this moment. An alert outlasts its stall, and keeps its first words. */
+  /**
+   * Call this once per second, with the current stalls. A recorded alert would not do: it outlasts its stall, and keeps
+   * its first text.
+   */
   poll(state: State, now: number, stalls: readonly Omit<RecordedAlert, "since">[]): void {
     this.#schedule.beginPoll();
     for (const stall of stalls) {
@@ -36,12 +39,14 @@ export class StallWarnings {
 
 function warningOf(alert: RecordedAlert): Required<MasterWarning> {
   const { text, hint, since } = alert;
-  // The worker ends the last sentence.
+  // The worker appends the final period.
   const message = hint === null ? text.replace(/\.$/, "") : `${text} Command: \`${hint}\``;
   return { kind: "warning", message, id: `${alertKey(alert)} ${since}` };
 }
 
-/** Apps may share a queue's name and nothing else, so one that neither blocks nor waits is not told. */
+/**
+ * Apps may share a queue's name and nothing else, so an app is warned only if its jobs cause the stall or wait behind it.
+ */
 function concerns(state: State, { about, facts = {} }: RecordedAlert, worker: Worker): boolean {
   const app = worker.info.app?.name;
   if (facts["app"] === app) return true;

@@ -30,7 +30,7 @@ function quoted(names: readonly string[]): string {
   return listed(names.length > namesMax ? [...shown, `${names.length - namesMax} more`] : shown);
 }
 
-/** Logs the unread events, and tells the hosted worker that ran the task. Call this after the archive has the batch. */
+/** Logs the unread events, and notifies the hosted worker that ran the task. Call this after the archive has the batch. */
 export async function reportUnreadEvents(
   master: Pick<Master, "loop" | "sessions" | "log"> & {
     readonly archive: Pick<Master["archive"], "steps">;
@@ -43,7 +43,7 @@ export async function reportUnreadEvents(
     if (text === undefined) return;
     log.warn("a task ended with unread events", { job: jobId, task, why: text });
     if (!loop.peek((state) => state.workers.get(worker)?.hosted)) return;
-    // The worker ends the last sentence.
+    // The worker appends the final period.
     const message = `Job ${jobId} of the task ${name}: ${text.slice(0, -1)}`;
     sessions.sendTo(worker, { kind: "warning", message });
   } catch (error) {

@@ -14,8 +14,8 @@ import { decodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 export type RecentBlocks = (job: JobNumber) => readonly { readonly block: Uint8Array }[];
 
 /**
- * Returns all results of the jobs that this one comes after, or undefined unless they are few, short and at hand.
- * The worker may read those anyway (D7), so the input need not be parsed (K2).
+ * Returns all results of this job's dependencies, or undefined unless they are few, short and in memory. The worker may
+ * read them anyway (D7), so the input need not be parsed (K2).
  */
 export function upstreamResults(
   state: State,
@@ -39,7 +39,7 @@ export function upstreamResults(
   return known;
 }
 
-/** In task order. A stored result or a file must be fetched, and an empty one has a spelling of its own. */
+/** In task order. A stored result or a file must be fetched, and an empty result has a special encoding. */
 function valuesOf(job: Job, recent: RecentBlocks): Uint8Array[] | undefined {
   const items = recent(job.number).flatMap(({ block }) => {
     const columns = decodeOutcomes(block);

@@ -1,4 +1,5 @@
-// Explains that an attempt waits for its worker to build a layer. Only the leader's memory knows that.
+// Explains that an attempt is waiting for its worker to build a layer. This information exists only in the leader's
+// memory.
 
 import { stateOf, workerOf } from "../../core/columns.ts";
 import type { Reason } from "../../core/explain/explain.ts";

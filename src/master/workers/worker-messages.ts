@@ -121,7 +121,7 @@ function parseManifest(manifest: unknown): Manifest {
   if (data) return data;
   const [issue] = error.issues;
   const [field, index] = issue?.path ?? [];
-  // A hosted worker does not check the settings of its tasks, so a person reads this.
+  // A hosted worker does not validate the settings of its tasks, so this error must be readable by a user.
   const task: unknown = field === "tasks" && Object(manifest).tasks?.[index ?? ""]?.name;
   const of = typeof task === "string" ? ` of task ${truncateText(task, 128)}` : "";
   throw new MessageError(`manifest.${issue?.path.join(".")}${of} is invalid: ${issue?.message}`);

@@ -42,7 +42,7 @@ export class WorkersAhead {
     return isAheadOfJournal;
   }
 
-  /** Without the position that the journal lacks, the loss is taken to precede this leader's election. */
+  /** If the position that the journal lacks is not given, the lost commits are assumed to precede this leader's election. */
   #turnAway(session: WorkerSession, lacking?: JournalPosition | null): void {
     const { connection, hello } = session;
     const { loop, journalId, onAhead } = this.#ports;

@@ -1,4 +1,4 @@
-// Says what to write instead of an option or an argument that a call does not know.
+// Suggests a replacement for an option or an argument that a call does not accept.
 
 import { typeOf } from "../../values/inspect.ts";
 import { distance, nearest } from "../../text/format.ts";
@@ -16,7 +16,7 @@ export function ordinal(at: number): string {
   return ["first", "second", "third", "fourth", "fifth"][at] ?? `${at + 1}th`;
 }
 
-/** What BullMQ, pg-boss, Graphile Worker, Inngest or another call of Skein names each option. */
+/** The names that BullMQ, pg-boss, Graphile Worker, Inngest or another Skein call use for each option. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   "retry.attempts": ["attempts", "maxAttempts", "retries", "retryLimit"],
   "retry.backoff": ["backoff", "retryDelay"],
@@ -34,7 +34,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   url: ["connection"],
 };
 
-/** What to do in place of an option of another queue that Skein does not have. */
+/** Advice for options of other job queues that Skein does not have. */
 const alternatives: readonly (readonly [options: RegExp, advice: string])[] = [
   [
     /^batch(Size|Events)?$/,
@@ -105,7 +105,7 @@ export function adviceForArgument(value: unknown, site: CallSite): string {
   return moves.join(" ") || (site.signature[site.at] ? "Pass the value itself." : "Remove it.");
 }
 
-/** Finds another place in the same call that has this option, and prefers the least nested one. */
+/** Finds another argument or nested object of the same call that accepts this option, and prefers the least nested. */
 function moveAdvice(name: string, { signature }: CallSite): string | undefined {
   const open = signature.map((shape, at) => ({
     shape,

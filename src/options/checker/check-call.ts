@@ -1,7 +1,7 @@
 // Checks the arguments of every public call against its signature, and refuses whatever the call would ignore (Y8). It
 // never changes an argument.
 //
-// Calls are checked where a program enters Skein. Further in, options carry extra members on purpose.
+// Calls are checked only at Skein's public entry points. Internal calls pass options with extra members on purpose.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { typeOf } from "../../values/inspect.ts";
@@ -29,7 +29,7 @@ export function checkCall(
       checkArgument(value, shape, { call, signature, at, path: "" });
     }
   } catch (error) {
-    // Any other error comes from a getter of an argument. The call meets it too, if it reads that member.
+    // Any other error comes from a getter of an argument. The call itself will throw it too, if it reads that member.
     if (!(error instanceof SkeinError)) return;
     const verdict = judge({ call, error }) ?? error;
     if (verdict !== "proceed") throw verdict;
@@ -122,7 +122,10 @@ function checkOptions(given: object, known: AnyNames, walk: Walk): void {
   }
 }
 
-/** The caller's own process uses these, so no master would refuse them. A number of milliseconds has its unit in its name. */
+/**
+ * These options are used in the caller's process, so no master validates them. A number of milliseconds has its unit in
+ * its name.
+ */
 function checkScalar(name: string, value: unknown, shape: true | AnyShape, walk: Walk): void {
   const refusal = (kind: string, hint: string) =>
     new SkeinError("invalid", `In ${walk.call}(), ${walk.path}${name} must be ${kind}.`, { hint });
@@ -163,7 +166,7 @@ export function checkNames(
     throw unknownOption(wrong, names(...known), { signature: [], at: 0, path });
 }
 
-/** Adds `checkCall` to a function. It rejects, unless the signature comes from `atOnce`. */
+/** Wraps a function with `checkCall`. A failed check rejects, or throws if the signature comes from `atOnce`. */
 export function checked<Call extends (...given: never) => unknown>(
   name: string,
   signature: readonly AnyShape[],

@@ -1,4 +1,5 @@
-// Tells the running task about a call with invalid arguments, so that a workflow is parked whatever it catches (Y8).
+// Notifies the running task of a call with invalid arguments, so that a workflow is parked even if it catches the error
+// (Y8).
 
 import type { SkeinError } from "../../protocol/errors.ts";
 import { channels } from "./channels.ts";
@@ -25,7 +26,7 @@ export function askTask(invalid: InvalidCall): Verdict | undefined {
   return invalid.verdict;
 }
 
-/** Returns a function that withdraws the offer. */
+/** Returns a function that unregisters the judge. */
 export function offerJudge(judge: Judge): () => void {
   const offer = (invalid: InvalidCall) => void (invalid.verdict ??= judge(invalid));
   channel?.subscribe(offer);

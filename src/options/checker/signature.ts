@@ -141,7 +141,7 @@ export function orScalar<const T extends object>(known: T): NoInfer<T> & AllowsS
   return { ...known, [allowsScalar]: true };
 }
 
-/** Whether this is an object literal, also one of another realm. */
+/** Whether this is an object literal, including one from another realm. */
 export function isLiteral(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== "object" || value === null) return false;
   const parent: unknown = Object.getPrototypeOf(value);

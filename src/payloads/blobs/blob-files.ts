@@ -5,8 +5,8 @@
 //   <dir>/incoming/…            temporary files; any found at startup were left by a crash
 //   <dir>/damaged/…             the last file whose bytes did not match its name
 //
-// Every blob's file has the same modification time, the stamp. Any write changes it, so a restarted worker
-// and its neighbours can tell an untouched file without keeping a list of times (B12).
+// Every blob's file has the same modification time, called the stamp. Any write changes it, so a restarted worker and its
+// neighbours can recognize an unmodified file without keeping a list of times (B12).
 
 import type { Stats } from "node:fs";
 import { mkdir, open, readdir, readFile, stat, unlink, writeFile } from "node:fs/promises";

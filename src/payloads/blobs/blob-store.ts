@@ -76,7 +76,7 @@ export class BlobStore {
     this.adopt(found);
   }
 
-  /** Counts files that are already in their places. They are checked when they are used. */
+  /** Registers files that are already at their final paths. They are checked when they are used. */
   adopt(found: readonly BlobId[]): void {
     for (const blob of found) this.#count(blob);
   }
@@ -111,7 +111,7 @@ export class BlobStore {
     return await this.keep(temp, checkExpected(measurer.result(), options));
   }
 
-  /** Stores a copy. With `move` it takes the file itself, which stays in its place if that fails. */
+  /** Stores a copy. With `move`, it takes the file itself, which stays at its original path if that fails. */
   async putFile(path: string, options: BlobPutOptions & { move?: boolean } = {}): Promise<BlobId> {
     checkRoom((await stat(path)).size, options);
     // Windows seals a file only through a handle that may write.
@@ -170,7 +170,10 @@ export class BlobStore {
     return join(folder, String(++this.#tempFiles));
   }
 
-  /** Turns a temporary file into a blob. An intact copy stays, because it may share its room with a neighbour's. */
+  /**
+   * Turns a temporary file into a blob. An existing intact copy is kept, because it may be a hard link to a neighbour's
+   * file.
+   */
   async keep(temp: TempFile, measured: Measured, { isSealed = false } = {}): Promise<BlobId> {
     const blob = { hash: measured.hash, size: measured.size };
     const file = blobFile(this.#dir, blob);
@@ -202,7 +205,7 @@ export class BlobStore {
     if (size === undefined) return undefined;
     const file = blobFile(this.#dir, { hash, size });
     const stats = await unlessMissing(stat(file)).catch(throwDiskError);
-    // A data directory that was copied has other times and the right bytes.
+    // In a data directory that was copied, the modification times differ although the bytes are intact.
     const isIntact = (stats && isUntouched(stats, size)) || (await this.verify(hash));
     return isIntact && this.has(hash) ? file : undefined;
   }
@@ -292,7 +295,7 @@ export class BlobStore {
     return true;
   }
 
-  /** Keeps only the last damaged file, and no large one, because nothing would ever free its room. */
+  /** Keeps only the last damaged file, and never a large one, because nothing would ever free its space. */
   async #setAside(blob: BlobId): Promise<void> {
     const file = blobFile(this.#dir, blob);
     const folder = join(this.#dir, "damaged");

@@ -12,7 +12,7 @@ export const blockBytes = 256 * 1024;
 export const bufferBytes = 4 * blockBytes;
 const sumBytes = 4;
 
-/** Readers can pass on only whole chunks, so a small blob has small ones. */
+/** Readers can forward only complete chunks, so a small blob has small chunks. */
 export function chunkBytesOf(size: number): number {
   let bytes = blockBytes;
   while (size > bytes * (bytes < bufferBytes ? 512 : limits.chunksMax)) bytes *= 2;
@@ -41,7 +41,7 @@ export function sumsBetween(sums: Buffer, start: number, end: number): Buffer {
   return sums.subarray(sumsLength(start), sumsLength(end));
 }
 
-/** A sum starts from its block's number, so that the right bytes in the wrong place do not pass. */
+/** Each checksum is seeded with its block's number, so that correct bytes at the wrong offset fail the check. */
 export function sumsOf(bytes: Uint8Array, position: number): Buffer {
   const sums = Buffer.alloc(sumsLength(bytes.length));
   for (let at = 0; at < bytes.length; at += blockBytes) {
@@ -79,16 +79,18 @@ export class BlockHasher {
 
 const idleBuffers: Buffer[] = [];
 
-/** Lends a buffer. New ones would pile up between garbage collections. */
+/** Provides a pooled buffer. Newly allocated buffers would accumulate between garbage collections. */
 export async function withBuffer<T>(use: (buffer: Buffer) => Promise<T>): Promise<T> {
   const buffer = idleBuffers.pop() ?? Buffer.allocUnsafeSlow(bufferBytes);
-  // After a failure, a socket or a file may still use the buffer, so it is not lent again.
+  // After a failure, a socket or a file may still use the buffer, so it is not returned to the pool.
   const result = await use(buffer);
   if (idleBuffers.length < limits.chunkRequestsMax) idleBuffers.push(buffer);
   return result;
 }
 
-/** Passes the source on in full buffers and a rest. The bytes are valid only until `take` resolves. */
+/**
+ * Passes the source to `take` in full buffers, followed by the remainder. The bytes are valid only until `take` resolves.
+ */
 export function inBuffers(
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   take: (bytes: Buffer, offset: number) => Promise<void>,

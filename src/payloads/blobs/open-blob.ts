@@ -1,4 +1,4 @@
-// Reads a blob's file and checks every block, so that a bit that flipped on the disk goes no further (B12).
+// Reads a blob's file and verifies every block, so that corruption on the disk does not spread (B12).
 
 import type { FileHandle } from "node:fs/promises";
 import { systemCode } from "../../lib/files/no-space.ts";

@@ -1,7 +1,7 @@
 // A blob whose chunks are arriving in any order. Other readers may fetch the chunks that it has.
 //
 // - Every byte is written once. A second answer for the same chunk cannot change what was hashed.
-// - The hash follows the chunks that have no gap before them, so little is left to hash at the end.
+// - The contiguous prefix of chunks is hashed as it grows, so little is left to hash at the end.
 
 import { createHash } from "node:crypto";
 import { readAt } from "../../lib/files/positioned.ts";
@@ -27,7 +27,7 @@ export class PartFile implements AsyncDisposable {
   readonly #hasher = createHash("sha256");
   #hashedBytes = 0;
   #hashing: Promise<void> = Promise.resolve();
-  /** The fetch, and the answers that are reading the file. */
+  /** The reference count: one for the fetch, and one for each response that is reading the file. */
   #users = 1;
 
   constructor(blob: BlobId, temp: TempFile) {
@@ -41,7 +41,7 @@ export class PartFile implements AsyncDisposable {
     return this.#chunks.has(chunk);
   }
 
-  /** All answers for a chunk must be cut at the same positions. */
+  /** All responses for a chunk must be split at the same offsets. */
   async write(bytes: Buffer, position: number, sums: Buffer): Promise<void> {
     const block = position / blockBytes;
     if (this.#begun[block]) return this.#writes.get(block);

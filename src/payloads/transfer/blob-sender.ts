@@ -35,7 +35,7 @@ export class BlobSender {
     this.#meter = meter;
   }
 
-  /** A master reads at the pace of its client, perhaps for hours, so this takes no turn. */
+  /** A master reads at the pace of its client, perhaps for hours, so this takes no permit from the semaphore. */
   async sendRange(hash: string, response: ServerResponse): Promise<void> {
     await using blob = await this.#store.open(hash);
     if (!blob) throw missing(hash);
@@ -122,7 +122,7 @@ export class BlobSender {
       begin();
       return void response.end();
     }
-    // The reader goes elsewhere at once. If the examination fails, the next request starts another.
+    // The reader switches to another peer immediately. If the file's check fails, the next request starts another check.
     blob.suspect().catch(() => {});
     throw new SkeinError("not_found", "This worker's copy is corrupt.");
   }

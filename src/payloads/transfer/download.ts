@@ -1,4 +1,4 @@
-// One try at getting a range of a blob from peers: it sends the picker's requests and checks the answers.
+// One attempt to download a range of a blob from peers. It sends the picker's requests and checks the responses.
 //
 // A peer's fault never ends a download. Only the reader's own disk and `stop` do.
 
@@ -32,7 +32,7 @@ interface Link {
   hasWarned: boolean;
 }
 
-/** How often the picker looks for late chunks and for peers that have rested. */
+/** How often the picker checks for late chunks and for peers whose backoff has ended. */
 const tickMs = 100;
 
 export class Download {

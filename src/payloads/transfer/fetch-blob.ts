@@ -1,7 +1,8 @@
 // Fetches a blob, or a slice of it, from other workers.
 //
-// Sums catch accidents chunk by chunk. A peer can forge them, so a copy counts only when its SHA-256 is right.
-// If it is wrong, the fetch starts again with one complete peer at a time, which shows who is at fault (B12).
+// Checksums detect accidental corruption in each chunk. A peer can forge them, so a copy is accepted only when its
+// SHA-256 is correct. If it is wrong, the fetch restarts with one complete peer at a time, which identifies the faulty
+// peer (B12).
 //
 // A fetch never gives up on its peers, because they may come back. Its owner watches `idleMs` and cancels it.
 
@@ -23,7 +24,7 @@ export interface FetchTools extends DownloadTools {
 export interface Fetch {
   /** Rejects only if this worker's disk fails, or after `cancel`. Nothing is left on the disk then. */
   readonly done: Promise<void>;
-  /** Adds peers and renews grants. If there are too many peers, those that were named longest ago go. */
+  /** Adds peers and renews grants. If there are too many peers, the least recently added are dropped. */
   addPeers(peers: readonly BlobPeer[]): void;
   cancel(): void;
   progress(): Progress;
@@ -34,7 +35,7 @@ export interface Progress {
   readonly size: number;
   /** The ids of the peers that have sent bytes. */
   readonly from: string[];
-  /** For how long no peer has sent anything or asked it to wait. */
+  /** The time since any peer last sent bytes or asked this reader to wait. */
   readonly idleMs: number;
 }
 
@@ -64,7 +65,7 @@ class BlobFetch implements Fetch {
   readonly #tools: FetchTools;
   readonly #blob: BlobId;
   readonly #size: number;
-  /** The peer that was named last comes last. */
+  /** Ordered from least to most recently added. */
   readonly #peers = new Map<string, BlobPeer>();
   /** The peers that have sent a whole copy with a wrong hash. */
   readonly #liars = new Set<string>();

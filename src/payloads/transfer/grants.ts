@@ -1,14 +1,14 @@
-// Grants: what a master gives to whoever may connect to a worker's port.
+// Grants: signed permissions, issued by a master, to connect to a worker's port.
 //
-// A grant is signed with the key of one worker process, so that worker checks it without asking a master, and
-// a stolen worker cannot make a grant for another one.
+// A grant is signed with the key of one worker process. That worker can therefore verify it without asking a master, and
+// a compromised worker cannot forge a grant for another worker.
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 
 const grantKinds = ["data", "store", "calls"] as const;
 
 export interface Grant {
-  /** The id of the worker, master or gateway that shows the grant. */
+  /** The id of the worker, master or gateway that presents the grant. */
   readonly to: string;
   /** `data` reads blobs, `store` uploads them, and `calls` reaches replicas. None includes another. */
   readonly what: (typeof grantKinds)[number];

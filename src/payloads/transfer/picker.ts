@@ -3,8 +3,8 @@
 // - From a peer that has only a part, the reader takes the chunk that the fewest peers have.
 // - Complete peers are asked for what no other reader has, and they choose among those chunks (`leastSent`).
 //   So different readers get different chunks, and about one copy leaves the source.
-// - A common chunk is put off only so far, so that the hash can follow the transfer.
-// - A late chunk is also requested elsewhere. A peer that fails rests, twice as long each time.
+// - A common chunk is postponed only by a bounded amount, so that hashing can keep up with the transfer.
+// - A late chunk is also requested elsewhere. A peer that fails is backed off exponentially.
 
 import { exponentialMs } from "../../lib/backoff.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -37,7 +37,7 @@ interface Source {
 /** Each peer that has a chunk moves it back by this many positions in the order of requests. */
 const positionsPerHolder = 8;
 const backoff = { firstMs: 100, maxMs: 5_000 };
-/** How many chunks a complete peer may choose from. It exceeds what is on its way in a large swarm. */
+/** How many chunks a complete peer may choose from. It exceeds the number of chunks in flight in a large swarm. */
 const choicesMax = 512;
 
 export class Picker {
@@ -168,14 +168,14 @@ export class Picker {
     return chunks;
   }
 
-  /** Notes which chunk the peer is sending. Returns false if that chunk comes from elsewhere by now. */
+  /** Records which chunk the peer is sending. Returns false if another peer now supplies that chunk. */
   chose(ask: ChunkRequest, chunk: number): boolean {
     const isWanted = ask.chunks.length === 1 || !this.#coming().has(chunk);
     ask.chunks = [chunk];
     return isWanted && this.lacks(chunk);
   }
 
-  /** Returns the other requests that are needless now. The caller drops them. */
+  /** Returns the other requests that are no longer needed. The caller cancels them. */
   ended(ask: ChunkRequest, how: AskEnd, now: number): ChunkRequest[] {
     const source = this.#sources.get(ask.peer);
     this.#asks.delete(ask);
@@ -214,7 +214,10 @@ function judge(source: Source, how: AskEnd, now: number): void {
   }
 }
 
-/** A complete peer's choice: the first of the wanted chunks that it has sent least often. It is counted. */
+/**
+ * Chooses the chunk that a complete peer sends: the first of the wanted chunks that it has sent least often. Updates
+ * `sent`.
+ */
 export function leastSent(sent: Uint32Array, wanted: readonly number[]): number | undefined {
   let [best] = wanted;
   if (best === undefined) return undefined;

@@ -1,4 +1,4 @@
-// Limits how many chunks a peer sends at a time. Readers take turns in the order in which they asked.
+// Limits how many chunks a peer sends at a time. Readers are served first come, first served.
 //
 // A request waits briefly before it is refused. If it were refused at once, a reader that has just finished a
 // chunk would always be first to ask again, and the others would starve.
@@ -9,7 +9,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 
-/** Ends a turn. A second call does nothing. */
+/** Releases a permit. A second call does nothing. */
 export type Release = () => void;
 
 export class Semaphore {
@@ -21,7 +21,7 @@ export class Semaphore {
     this.#clock = clock;
   }
 
-  /** Calls `start` once: without an argument if no turn came in time. */
+  /** Calls `start` exactly once. It gets no argument if no permit became free in time. */
   take(start: (end?: Release) => void): void {
     if (this.#running < limits.chunkAnswersMax) return start(this.#begin());
     const cancel = this.#clock.after(limits.chunkQueueMs, () => {

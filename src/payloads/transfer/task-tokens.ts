@@ -1,7 +1,8 @@
 // Task tokens: the tokens of running attempts.
 //
-// The secret of a task token is a signature by the key of the worker process that runs the attempt. So the worker makes
-// a task token without asking, nothing is journaled, and a stolen worker cannot make one for another worker's attempt.
+// The secret of a task token is a signature by the key of the worker process that runs the attempt. The worker can
+// therefore create a task token without asking a master, and nothing is journaled. A compromised worker cannot forge a
+// token for another worker's attempt.
 
 import { createHmac } from "node:crypto";
 import { crc32 } from "node:zlib";
@@ -17,8 +18,8 @@ export function makeTaskToken(
 }
 
 /**
- * What the task token of a worker's app has in place of an attempt. No job has the number 0. The checksum only helps a
- * master to find the worker, whose key must still have signed the task token.
+ * The claims that the task token of a worker's app has instead of an attempt. No job has the number 0. The checksum only
+ * helps a master to find the worker, whose key must still have signed the task token.
  */
 export function appTaskTokenClaims(workerId: string): TaskTokenClaims {
   return { job: 0, task: crc32(workerId), attempt: 0 };

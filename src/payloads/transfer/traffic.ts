@@ -18,10 +18,10 @@ export class Traffic {
 const burstMs = 100;
 const stepMs = 25;
 
-/** One direction. All transfers take turns in it, in the order in which they ask. */
+/** Meters one direction of traffic. All transfers share it, first come, first served. */
 export class Meter {
   bytes = 0;
-  /** The most that a transfer should pass at a time, so that the others never fall silent for long. */
+  /** The most that a transfer should send or receive at a time, so that the others never stall for long. */
   readonly stepBytes: number;
   readonly #bytesPerMs: number;
   readonly #clock: Clock;

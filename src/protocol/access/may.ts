@@ -4,7 +4,7 @@ import type { May } from "../route.ts";
 
 const submit = ["submitter", "operator", "admin", "pass"] as const;
 const view = ["viewer", ...submit] as const;
-/** A route that admits these must keep them to their app (src/master/api/apps/scope-guard.ts). */
+/** A route that admits these roles must restrict them to their app (src/master/api/apps/scope-guard.ts). */
 const scoped = ["app", "scopedPass"] as const;
 
 export const may = {
@@ -17,7 +17,7 @@ export const may = {
   attempt: ["pass", "scopedPass"],
   /** A producer has only these calls, and only on named jobs. */
   produce: ["producer", ...submit, ...scoped],
-  /** Without passes: a replica that is broken into must not make itself last, or lock its person out. */
+  /** Excludes task tokens: a compromised replica must not be able to make its access permanent, or lock out its owner. */
   signIn: ["viewer", "submitter", "operator", "admin"],
   deploy: ["submitter", "operator", "admin"],
   operate: ["operator", "admin"],

@@ -1,8 +1,8 @@
 // The names that a mounted dashboard shares with its page and with the masters (D23).
 
 /**
- * A master serves the rest of such a path as the app in `appHeader`. With a header alone, a request that had lost it
- * would use all rights of the token.
+ * A master serves the rest of such a path with the rights of the app in `appHeader`. A header alone would be unsafe,
+ * because a request that lost the header would have all rights of the token.
  */
 export const mountedPrefix = "/v1/mounted";
 export const appHeader = "skein-app";

@@ -1,4 +1,4 @@
-// The routes that make, list and end tokens. The holder of a token makes its secret, and sends only the hash.
+// The routes that create, list and revoke tokens. The holder of a token generates its secret, and sends only the hash.
 
 import { z } from "zod";
 import { appLabel, hash, milliseconds, name } from "../fields.ts";
@@ -65,7 +65,7 @@ export const tokenRoutes = {
       queues: z.array(queuePattern).max(limits.tokenQueuesMax).optional(),
       /** By default an invitation for workers without a name has no limit, and any other has one use. */
       uses: z.int().min(1).max(1_000_000).optional(),
-      /** By default an invitation lasts one hour, and a token lasts until somebody ends it. */
+      /** By default an invitation lasts one hour, and a token lasts until it is revoked. */
       forMs: milliseconds.min(1).optional(),
     }),
     answer: tokenSchema,

@@ -80,7 +80,7 @@ export const endedTokensSchema = lazyObject(() => ({
   /** This name's newest unfinished jobs, which keep running. `jobsTotal` counts all of them. */
   jobs: z.array(z.object({ id: z.string(), name: z.string() })),
   jobsTotal: z.int(),
-  /** The services whose replicas run under this name. They keep running, but their passes are rejected. */
+  /** The services whose replicas run under this name. They keep running, but their task tokens are rejected. */
   services: z.array(z.string()).optional(),
   /** The schedules owned by this name. Their runs are skipped while it has no token. Absent if there are none. */
   schedules: z.array(z.string()).optional(),

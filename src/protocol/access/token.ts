@@ -9,7 +9,7 @@ declare function btoa(bytes: string): string;
 
 export interface TokenParts {
   readonly secret: Uint8Array;
-  /** In hex. It is undefined if the cluster has no key, or if the token is for a proxy that ends TLS. */
+  /** In hex. It is undefined if the cluster has no key, or if the token is for a proxy that terminates TLS. */
   readonly pin: string | undefined;
   /** Only a task token has this. */
   readonly taskToken?: TaskTokenClaims;

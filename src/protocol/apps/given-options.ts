@@ -18,7 +18,7 @@ const { shape } = jobSpecSchema;
 const { tenant, ...otherPlain } = plainShape;
 
 /**
- * Its result is a `GivenOptions`. `givenSpec` in policy/policy-spec.ts builds its input from what users write. Do not
+ * Its result is a `GivenOptions`. `givenSpec` in options/policy-spec.ts builds its input from what users write. Do not
  * reorder the fields: a schedule stores the result, and compares its JSON when it is set again.
  */
 export const givenSchema = z

@@ -1,4 +1,4 @@
-// The refusal of an enqueue whose id belongs to a job that is not the one it asks for (I26).
+// The error for an enqueue whose id already belongs to a different job (I26).
 
 import { SkeinError } from "../errors.ts";
 import { topicAt } from "../model/topics.ts";
@@ -7,7 +7,7 @@ import { keepFirstHint } from "./keep-first.ts";
 
 const reuseId = "reuseId: true (or --reuse-id)";
 
-/** No text says anything about the job, because the caller may show it to another tenant. */
+/** The messages reveal nothing about the existing job, because the caller may show them to another tenant. */
 const texts = {
   tenant: [
     "of another tenant",
@@ -72,8 +72,9 @@ const toleranceMs = 1_000;
 const requestMs = 60_000;
 
 /**
- * Whether the call asks for the job's moment, or for a wait as long as the job's. A repeat keeps one of the two,
- * however it computes its time. A job's delay lacks the time from its call to its creation, which is up to `lateMs`.
+ * Whether the call asks for the same start time as the job, or for the same delay. A repeated call preserves one of the
+ * two, however it computes its time. A job's delay excludes the time from its call to its creation, which is up to
+ * `lateMs`.
  */
 export function isTimeOf({ createdWall, delayMs }: Timed, asked: AskedTime, lateMs = requestMs) {
   const { atWall, calledWall, isDelay } = asked;

@@ -5,7 +5,7 @@ import { invalid, SkeinError } from "../errors.ts";
 export const keepFirstHint =
   "If this call repeats the first, pass keepFirst: true (or --keep-first).";
 
-/** A client makes up a missing id, so it must check this itself. @throws SkeinError `invalid` */
+/** A client generates a missing id, so the master cannot do this check for it. @throws SkeinError `invalid` */
 export function checkKeepFirst(keepFirst: unknown, id: string | undefined): void {
   if (keepFirst === true && id === undefined)
     throw invalid("keepFirst requires an id.", "Without one, every call creates a job.");

@@ -1,5 +1,5 @@
-// A hosted worker runs inside an application's own process. It has no amounts, and counts its attempts in places
-// instead. The leader and the worker's agent both use this file, so they agree on which permit an attempt takes.
+// A hosted worker runs inside an application's own process. It has no resource amounts, and limits its attempts with
+// permits instead. The leader and the worker's agent both use this file, so they agree on which permit an attempt takes.
 
 import { limits } from "../limits.ts";
 import type { Hosted } from "../model/workers.ts";

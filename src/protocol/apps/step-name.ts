@@ -3,7 +3,7 @@
 import { SkeinError } from "../errors.ts";
 import { limits } from "../limits.ts";
 
-/** A name must come back from the archive as it was, and that of an event must survive in a URL. */
+/** A name must survive a round trip through the archive, and an event's name must also survive in a URL. */
 export function isStepName(name: unknown): name is string {
   if (typeof name !== "string" || name.length > limits.stepNameCharsMax) return false;
   return !/^\.{0,2}$|[\p{Cc}\p{Cs}]/u.test(name);

@@ -4,7 +4,10 @@ import type { Suspension } from "../model/steps.ts";
 
 declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
 
-/** A task can write to its slot's pipe. What cannot be read has seen no record, so the task runs again at once. */
+/**
+ * A task can write to its slot's pipe, so the value may be malformed. It then counts as having seen no record, so the
+ * task runs again immediately.
+ */
 export function suspensionIn(value: Uint8Array): Suspension {
   try {
     // Both fields are checked below.

@@ -1,5 +1,5 @@
-// The marks around the output of a layer's build in an attempt's log. Each begins a record of its own on stderr, and is
-// followed by a sentence for people. They are text, so that every version of a master or client passes them on.
+// The markers around the output of a layer's build in an attempt's log. Each begins a separate record on stderr, and is
+// followed by a human-readable sentence. They are plain text, so that every version of a master or client passes them on.
 
 export const buildMarks = {
   /** The attempt begins to wait for a layer. */

@@ -1,4 +1,4 @@
-// What submitters, workers and readers all know about the cache.
+// The definitions about the cache that submitters, workers and readers share.
 
 import { SkeinError } from "../errors.ts";
 
@@ -33,7 +33,7 @@ export type VaryingVariable = (typeof varyingVariables)[number];
 /** The variables that hold the number of reserved CPUs, which is in the key on the same condition. */
 export const cpuVariables = ["SKEIN_CPUS", "OMP_NUM_THREADS"] as const;
 
-/** A variable that exists only to mention those, on behalf of a program that reads them. */
+/** A variable whose only purpose is to mention the variables above, on behalf of a program that reads them. */
 export const keyedVariablesName = "SKEIN_CACHE_KEY";
 
 /** Begins a log record that warns about all hits of a job. Each worker writes it once per job. */

@@ -11,7 +11,7 @@ import { attemptUseSchema } from "./use-view.ts";
 const whole = z.int().min(0);
 const jobId = z.string().regex(jobIdPattern);
 
-/** With two hashes, a miss can say which of them has changed. */
+/** The key has two hashes, so that a cache miss can report whether the code or the input has changed. */
 export const cacheKeySchema = z.strictObject({ code: hash, input: hash });
 export type CacheKey = z.infer<typeof cacheKeySchema>;
 

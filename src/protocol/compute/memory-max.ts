@@ -1,4 +1,4 @@
-// Says which jobs cannot have `retry.memoryMax`. Submitters, workers and the core all ask here.
+// Decides which jobs cannot have `retry.memoryMax`. Submitters, workers and the core all use this check.
 
 interface Raisable {
   readonly retry?: { readonly memoryMax?: number | undefined } | undefined;

@@ -9,7 +9,10 @@ export function awakeSlotsMax(free: number): number {
   return free <= 0 ? 0 : Math.max(1, Math.floor((free * 2) / 3));
 }
 
-/** How many slots may hold sleeping parents that are alike (F8). They take at most half of what awake ones leave. */
+/**
+ * How many slots may hold sleeping parents that are alike (F8). They take at most half of the processes that awake slots
+ * leave.
+ */
 export function asleepSlotsMax(processesMax = Infinity): number {
   return Math.min(limits.asleepMax, Math.ceil(processesMax / 6));
 }

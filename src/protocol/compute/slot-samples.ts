@@ -1,5 +1,5 @@
-// What a worker's load says about the use of its slots. A shared slot is measured as a whole, because `needs`
-// describes its process.
+// The slot usage samples in a worker's load report. A shared slot is measured as a whole, because `needs` describes its
+// process.
 
 import { z } from "zod";
 import type { JobSpec } from "../model.ts";

@@ -1,5 +1,5 @@
-// Reads what a command's result says about output that it lacks. A task that an operator has marked as succeeded may
-// have any value, so nothing here trusts the result's type.
+// Determines whether a command's result has its complete output. A task that an operator has marked as succeeded may have
+// any value, so nothing here trusts the result's type.
 
 import type { CommandResult } from "../model.ts";
 
@@ -9,7 +9,7 @@ declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 /** A result keeps this much of the end of stdout, and an error as much of both streams. */
 export const outputTailBytes = 4 * 1_024;
 
-/** Begins the warning in a command's log, by which `skein map` prints it only once. */
+/** The prefix of the warning in a command's log. `skein map` uses it to print the warning only once. */
 export const stdoutSecretMark = "[skein] Stdout contains the secret in ";
 
 /** Whether the result's `stdout` differs from what the command printed. */

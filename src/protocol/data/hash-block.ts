@@ -19,7 +19,7 @@ export function packHashes(hashes: readonly string[]): Uint8Array {
 
 const valueOf = (digit: number): number => (digit & 15) + 9 * (digit >> 6);
 
-/** Each hash is decoded by itself. A slice of one long text would keep all of that text in memory. */
+/** Each hash is decoded separately. A slice of one long string would keep the entire string in memory. */
 export function unpackHashes(block: Uint8Array): string[] {
   const hashes: string[] = [];
   const text = Array.from({ length: 2 * hashBytes }, () => 0);

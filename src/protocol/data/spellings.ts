@@ -1,4 +1,4 @@
-// Two types are told by how their JSON is spelled, and not by a tag (Y9):
+// Two types are identified by how their JSON is spelled, and not by a tag (Y9):
 //
 //     "2027-03-01T09:00:00.000\u005a"   a Date: the text that JSON gives it, with its last character escaped
 //     1e017                             a number beyond 2^53, whose digits alone would be a bigint in an input
@@ -33,7 +33,7 @@ export function replaceDates(json: string, replace: (text: string) => string): s
   return json.replace(dates, (date) => replace(textOf(date)));
 }
 
-/** What identifies a value must not change when a newer SDK sends the same date. */
+/** A value's identity must not change when a newer SDK sends the same date with the new spelling. */
 export function withDatesAsText(json: string): string {
   return replaceDates(json, (text) => `"${text}"`);
 }
@@ -49,7 +49,7 @@ export function numberJson(value: number): string {
   return isLongNumber(value) ? value.toExponential().replace("e+", "e0") : JSON.stringify(value);
 }
 
-/** It does not take the parts of a UUID for a number. */
+/** The pattern does not mistake the parts of a UUID for a number. */
 const longOrExponent = /(?:^|[:,[])\s*(-?\d(?:[\d.]{15,}(?:e[-+]?\d+)?|[\d.]{0,14}e[-+]?\d+))/gi;
 
 function isSpelledNumber(text: string): boolean {

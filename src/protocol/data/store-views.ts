@@ -47,6 +47,6 @@ export const storeSchema = lazyObject(() => ({
     .optional(),
   /** The newest checkpoint of the cluster, or null before the first. Only a cluster on PostgreSQL has any. */
   checkpoint: z.object({ index: z.int(), at: z.string(), bytes: z.number() }).nullish(),
-  /** What the loss of all machines would take. `state` stands for jobs and results. Null while it is being counted. */
+  /** What would be lost with all machines. `state` stands for jobs and results. Null while it is being counted. */
   onlyOnMachines: z.object({ state: z.boolean(), payloads: z.int(), blobs: z.int() }).nullable(),
 }));

@@ -12,7 +12,7 @@
 //
 // A Date has no tag, but a spelling of its own (spellings.ts).
 //
-// Tags stand where their values stand, so a result can be inserted into an input without parsing it (K2).
+// A tag replaces its value in place, so a result can be inserted into an input without parsing it (K2).
 // An "Object" lists pairs, so that the encoder never writes a user's key `$skein` as a key. Code that finds
 // files and references therefore needs no context, and neither do workers that know no tags.
 //

@@ -2,8 +2,8 @@
 // master's variables or from PostgreSQL, and the files are only a copy.
 //
 // - Of several masters that find an empty database, one stores its secrets, and all use those.
-// - A secret that was given is never stored. The database has only what recognizes it.
-// - A master that is refused has founded nothing, and has replaced no secret.
+// - A secret that was given is never stored. The database has only its hash or pin.
+// - A master that is refused has neither created a cluster nor replaced a secret.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -149,7 +149,7 @@ function checkFolder(
   });
 }
 
-/** Secrets that the database holds are renewed by `replaceSecrets`, and given ones here. */
+/** `replaceSecrets` renews the secrets that the database holds. Secrets that the operator supplies are renewed here. */
 function wantsRenewal({ newKey: isWanted, token, key }: Options, stored: StoredSecrets): boolean {
   if (!isWanted || (key === undefined && stored.token !== null)) return false;
   if (token !== undefined && key !== undefined) {

@@ -63,17 +63,17 @@ const busyMs = 60_000;
 const trickle = { changeShare: 1e-4, share: 0.5 };
 const sampleMs = 60_000;
 const samples = { least: 30, most: 180 };
-/** New checkpoints must promise to free this share of the limit. */
+/** Early checkpoints are created only if they are expected to free this share of the limit. */
 const worthShare = 0.01;
 const retryMs = 10_000;
 
 export class DatabaseQuota {
-  /** Jobs that ended before this time must go, because their stored values crowd the database. */
+  /** Jobs that ended before this time must be deleted, because their stored values take too much of the database. */
   endedBefore = 0;
   readonly #ports: DatabaseRoomPorts;
-  /** It keeps its value while the database is away. */
+  /** The last measurement, which is kept while the database is unavailable. */
   #last: Measurement | undefined;
-  /** The committed bytes without the journal, which rises and falls, once a minute. */
+  /** The committed bytes, sampled once per minute. They exclude the journal, whose size fluctuates. */
   #samples: { readonly at: number; readonly bytes: number }[] = [];
   #contentBytes = 0;
   /** The most content and the least journal since the checkpoints were last renewed. */
@@ -81,7 +81,7 @@ export class DatabaseQuota {
   #triedHistoryBytes = 0;
   #checkpointAt = -Infinity;
   readonly #measurements: IdleBackoff;
-  /** The sizes at the last poll. They leave out the journal, which renewals grow even at rest. */
+  /** The sizes at the last poll. They exclude the journal, which grows with lease renewals even in an idle cluster. */
   #sizes = "";
   /** The time and the sizes of the last measurement. */
   #measured = { at: -Infinity, jobBytes: 0, others: "" };
@@ -163,7 +163,7 @@ export class DatabaseQuota {
     return this.#sizes === before && !isBusy && this.share < limits.refuseSubmitsAt;
   }
 
-  /** Whether a few jobs are all that has changed, and the limit is far. */
+  /** Whether only a few jobs have changed, and usage is far below the limit. */
   #isTrickling(): boolean {
     const { clock, bytesMax } = this.#ports;
     const [before, now] = [this.#measured, clock.now()];
@@ -214,7 +214,7 @@ export class DatabaseQuota {
     else if (freshBytes >= budget.spanBytes) void this.#checkpoint(this.#ports.checkpoint);
   }
 
-  /** Compares the peaks of three spans. So one large upload does not look like growth. */
+  /** Compares the peaks of three periods, so that one large upload does not look like growth. */
   #forecast(bytes: number, committedBytes: number): number | undefined {
     const at = this.#ports.clock.now();
     if (at - (this.#samples.at(-1)?.at ?? -Infinity) >= sampleMs) {
@@ -245,7 +245,7 @@ export class DatabaseQuota {
     return this.share >= limits.refuseSubmitsAt && !isStillDeleting && gain >= gainMin;
   }
 
-  /** History goes with the next checkpoints. They are hurried only when the tables are nearly full. */
+  /** History is dropped by the next checkpoints. They are created early only when the tables are nearly full. */
   #wouldDrop(bytes: number, historyBytes: number, spare: number): boolean {
     const { bytesMax } = this.#ports;
     const isDue =
@@ -253,7 +253,10 @@ export class DatabaseQuota {
     return isDue && historyBytes - spare >= bytesMax * worthShare;
   }
 
-  /** Two checkpoints stay, and a trim stops at the older. So only the second new one frees all that can go. */
+  /**
+   * Two checkpoints are kept, and a trim stops at the older one. It therefore takes two new checkpoints to free all
+   * space.
+   */
   async #renew(historyBytes: number): Promise<void> {
     const contentBytes = this.#contentBytes;
     await this.#ports.checkpoint();

@@ -101,7 +101,7 @@ export class InputRetention {
     return this.#master.loop.peek(({ queues }) => queues.get(queue)?.settings.keepMs !== undefined);
   }
 
-  /** Returns undefined if the archive cannot tell yet. */
+  /** Returns undefined if the archive does not know the owner yet. */
   async #ownerOf(job: number, hash: string): Promise<Owner | null | undefined> {
     const { archive, loop } = this.#master;
     const [row] = await archive.job(job);

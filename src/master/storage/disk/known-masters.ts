@@ -1,6 +1,6 @@
-// The file `peers` in a master's folder: where the other masters last were. A master that was off while the
-// journal was trimmed must copy a snapshot before it has a state that could name them. Beside a journal
-// in SQLite, it names the masters that were given up when the journal came back from etcd (M3).
+// The file `peers` in a master's folder, which lists the last known addresses of the other masters. A master that was
+// down while the journal was trimmed must copy a snapshot before it has a state that could list them. With a journal in
+// SQLite, the file lists the masters that were abandoned when the journal was moved back from etcd (M3).
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +24,10 @@ export function writeKnownMasters(dir: string, addresses: readonly string[]): vo
   writeWholeSync(join(dir, "peers"), addresses.map((address) => `${address}\n`).join(""));
 }
 
-/** Keeps the file current, and returns a function that stops. The last addresses outlast their masters' absence. */
+/**
+ * Keeps the file current, and returns a function that stops doing so. The last addresses are kept while their masters are
+ * absent.
+ */
 export function keepKnownMasters(
   dir: string,
   addresses: () => readonly string[],

@@ -23,7 +23,7 @@ export class Neighbors {
     this.#root = root;
   }
 
-  /** Notes which process the address file belongs to, and whose loopback it means. Containers have their own. */
+  /** Records which process owns the address file, and which loopback interface it refers to. Each container has its own. */
   publish(own: Process): void {
     writeWholeSync(this.#fileOf(own), this.#lineOf(own));
   }

@@ -1,5 +1,5 @@
-// Deletes the jobs that their queues keep no longer (A10). Only the leader looks for them. It journals what it
-// finds, so all masters delete the same jobs, and their keys and stored values are freed with them.
+// Deletes the jobs whose queue's retention has expired (A10). Only the leader searches for them. It journals the
+// deletions, so all masters delete the same jobs, and their keys and stored values are freed with them.
 
 import { deletedAtOnce, type JobName } from "../../../core/deletion/delete.ts";
 import { fieldIs, type Term } from "../../../protocol/filter.ts";
@@ -51,7 +51,7 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
   for await (const rows of pagesOf(archive, { terms, states })) {
     const due = await dueAmong(archive, rows);
     while (due.length > 0) {
-      // Somebody who has set too short a time can still save the rest.
+      // Stop if the retention has changed, so that an operator who set it too short can still save the remaining jobs.
       if (keptMs() !== ms) return deleted;
       const jobs = due.splice(0, deletedAtOnce);
       const request = { kind: "expireJobs", jobs, term } as const;

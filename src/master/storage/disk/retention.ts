@@ -1,5 +1,5 @@
-// Periodically deletes retired jobs from the archive, the jobs that their queues keep no longer, old inputs, logs
-// and history, and payloads that no entry ever named. The core's own timers free the payloads that entries did name.
+// Periodically deletes retired jobs from the archive, jobs whose queue's retention has expired, old inputs, logs and
+// history, and payloads that no entry ever named. The core's own timers free the payloads that entries did name.
 
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -78,7 +78,7 @@ export class MasterRetention {
   #jobsLater(): void {
     onNextTick(this.#options.clock, jobsEveryMs, () => {
       if (this.#stopped) return;
-      // An idle leader makes no turn, and only a turn retires the finished jobs that crowd the archive.
+      // An idle leader runs no turns, and only a turn retires the finished jobs that fill the archive.
       if (this.#options.isArchiveCrowded()) this.#options.loop.poke();
       this.#prune({})
         .then(() => this.#options.inputs.prune())
@@ -126,7 +126,7 @@ export class MasterRetention {
     this.#pruned = { jobs: 0, bytes: 0 };
     await logs.prune();
     await this.#options.payloads.retryDeletions();
-    // A lone master without work appends nothing, and only a new batch would otherwise lead to these two.
+    // An idle single master appends nothing, and these two calls would otherwise be triggered only by a new batch.
     await this.#options.history.prune();
     this.#options.snapshots.takeIfWanted();
     if (loop.leads) await keepNeededChildren(this.#options, this.#options.retentionClock.wall());

@@ -40,7 +40,10 @@ export interface Usage {
   readonly journalBytes: number;
   /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
   readonly share: number;
-  /** On PostgreSQL, the share without `--database-max`. A full database is no reason to spare this master's disk. */
+  /**
+   * On PostgreSQL, the share without `--database-max`. A full database does not mean that this master's disk is short of
+   * space.
+   */
   readonly ownShare?: number;
   /** Accepted work has exceeded `--database-max` so far that it must stop (O19). */
   readonly isDatabaseExhausted?: boolean;
@@ -161,7 +164,7 @@ export class UsageWatch {
     const forSnapshots = this.#neededBytes();
     // The disk's reserve covers a small state.
     if (!this.#loaded || forSnapshots < limits.diskReserveBytes) return { journalBytes, share };
-    // A deleted folder has a watch of its own.
+    // A deleted folder is detected separately, in own-folder.ts.
     const freeBytes = await this.#loaded.diskFree().catch(() => Infinity);
     const neededBytes = forSnapshots + Math.max(spareBytes, growthPerPollBytes);
     if (freeBytes >= neededBytes) return { journalBytes, share };

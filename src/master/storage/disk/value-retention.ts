@@ -1,5 +1,5 @@
-// Lets the stored inputs and results in PostgreSQL leave with their jobs when space is short (O19). The core would
-// otherwise keep them for the archive's usual time, even though nobody can read or delete them.
+// Frees the stored inputs and results in PostgreSQL together with their jobs when space is short (O19). The core would
+// otherwise keep them for the archive's usual retention, even though nobody can read or delete them.
 
 import type { Queue, State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -10,7 +10,7 @@
 // - Only whole batches are kept. Opening the history truncates a torn record at the end.
 // - A plain segment is deleted only after its sealed copy is durable.
 // - `read` yields every requested batch or throws HistoryGone.
-// - Pruning follows reach.ts, and goes only up to a snapshot. If that holds it up, `wantsSnapshot` is set.
+// - Pruning follows reach.ts, and goes only up to a snapshot. If it needs a newer one, `wantsSnapshot` is set.
 
 import { open, rm, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -77,13 +77,16 @@ export interface History {
   prune(): Promise<{ readonly segments: number; readonly bytes: number }>;
   /** True if this file of another history would fill a gap, or reach further back. */
   wants(file: Segment | KeptSnapshot): boolean;
-  /** Takes what it wants of such a verified file, and may move it. A snapshot must come after the batches that follow it. */
+  /**
+   * Takes the parts of a verified file that this history lacks, and may move the file. Adopt a snapshot only after the
+   * batches that follow it.
+   */
   adopt(file: Segment | KeptSnapshot): Promise<void>;
   /** The disk space of segments and kept snapshots. */
   usage(): { readonly bytes: number; readonly bytesMax: number };
-  /** True if the history covers less time than its retention asks for, because its room is used up. */
+  /** True if the history covers less time than its retention asks for, because it has reached its size limit. */
   isCutBySize(): boolean;
-  /** Set if old batches stay until their room is needed. Only a kept snapshot lets them expire. */
+  /** Set if old batches are kept until their space is needed. They can expire by age only if there is a kept snapshot. */
   readonly keptBySize: "setting" | "snapshot" | undefined;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -443,7 +446,7 @@ class DiskHistory implements History {
     this.wantsSnapshot = plan.wantsSnapshot || this.#isBroken(this.#recent[0]?.index ?? 0);
     this.#hasMadeRoom ||= plan.isForRoom;
     this.#segments = this.#segments.filter((each) => !plan.segments.includes(each));
-    // Snapshots go first, so that a crash leaves none whose batches are gone.
+    // Delete the snapshots first, so that a crash leaves no snapshot whose batches are gone.
     await this.#kept.remove(plan.kept);
     for (const { file } of plan.segments) await rm(file, { force: true });
     void this.keepSnapshots();
@@ -483,7 +486,7 @@ class DiskHistory implements History {
     const first = this.begins();
     if (!first || first.index <= 1 || retain.ms === Infinity) return false;
     if (first.wall <= retentionClock.wall() - retain.ms) return false;
-    // After a restart only the size tells. A cut takes a snapshot and its batches, which is at most about half.
+    // After a restart, only the size shows it. Pruning removes a snapshot and its batches, which is at most about half.
     return this.#hasMadeRoom || this.usage().bytes > retain.bytes / 2;
   }
 

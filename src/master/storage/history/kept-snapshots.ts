@@ -63,7 +63,7 @@ export class KeptSnapshots {
   readonly #dir: string;
   readonly #log: Log;
   readonly #ending = new AbortController();
-  /** How well the last snapshot compressed. It spares the tries that would fail. */
+  /** The compression ratio of the last snapshot, used to skip copies that would not fit. */
   #ratio: number;
   /** Oldest first. */
   all: readonly KeptSnapshot[];
@@ -76,7 +76,7 @@ export class KeptSnapshots {
     this.#ratio = newest ? newest.bytes / newest.size : 0;
   }
 
-  /** Goes by how well the last snapshot compressed. */
+  /** Estimates the compressed size from the last snapshot's compression ratio. */
   mayFit(size: number, bytesMax: number): boolean {
     return size * this.#ratio < bytesMax;
   }
@@ -104,7 +104,7 @@ export class KeptSnapshots {
       this.#ending.signal.throwIfAborted();
       bytes += piece.length;
       if (bytes <= bytesMax) yield piece;
-      // A small part of the file tells too little, so more is compressed only to be measured.
+      // A small part of the file gives a poor estimate, so compression continues only to measure the ratio.
       else if (read >= sampleBytes) break;
     }
     this.#ratio = bytes / Math.max(1, read);
@@ -124,7 +124,7 @@ export class KeptSnapshots {
     for (const { file } of snapshots) await rm(file, { force: true });
   }
 
-  /** Gives up the copy that is being made, so that the master stops at once. */
+  /** Aborts the copy in progress, so that the master can stop immediately. */
   stop(): void {
     this.#ending.abort();
   }

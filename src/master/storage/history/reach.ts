@@ -35,9 +35,9 @@ export interface Holdings {
 export interface Pruning {
   readonly segments: readonly Segment[];
   readonly kept: readonly KeptSnapshot[];
-  /** True if a new snapshot would let more go, now or when the retention has passed. */
+  /** True if a new snapshot would allow more to be deleted, now or when the retention has passed. */
   readonly wantsSnapshot: boolean;
-  /** True if batches go for lack of room. */
+  /** True if batches are deleted for lack of space. */
   readonly isForRoom: boolean;
 }
 
@@ -90,7 +90,7 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
     isForRoom ||= isTooLarge;
   }
   const uncovered = segments.find(({ last }) => last > (recent[0]?.index ?? 0));
-  // The journal and the recent snapshots must let go of deleted jobs even if the history has no limit of age.
+  // Deleted jobs must leave the journal and the recent snapshots even if the history has no age limit.
   const staleMs = Math.min(retain.ms, limits.historyMs) / snapshotsPerRetention;
   const isStale = (uncovered?.wallMax ?? now) < now - staleMs;
   return {
@@ -104,7 +104,7 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
 /** A quiet cluster takes a snapshot each day, so that its history ends up at most a day too long. */
 const snapshotsPerRetention = 7;
 
-/** Segments that end before the returned index may go, if points in time before `expired` are no longer wanted. */
+/** Segments that end before the returned index may be deleted, if points in time before `expired` are no longer needed. */
 function nextCut({ segments: [oldest], kept, recent }: Holdings, expired: number): number {
   if (!oldest || oldest.wallMax >= expired) return 0;
   const floor = recent.at(-1)?.index ?? 0;
@@ -121,8 +121,8 @@ export function bytesOf({ segments, kept }: Omit<Holdings, "recent">): number {
 }
 
 /**
- * The first point in time that can be rebuilt. A snapshot whose own batch the history lacks is no point in time: after a
- * restore, it holds a state that the cluster never had.
+ * The first point in time that can be rebuilt. A snapshot does not count if the history lacks its batch: after a restore,
+ * it holds a state that the cluster never had.
  */
 export function earliestPointInTime(
   segments: readonly Segment[],

@@ -4,8 +4,8 @@
 // - A worker never repeats a confirmed push, so the leader confirms it only after writing it.
 // - The exception is a database that fails or is slow, because a hosted worker has little room to keep its output.
 //   Then a bounded buffer keeps the newest pushes.
-//   If it has overflowed, a row with only the time tells the other masters of the gap.
-// - A standby keeps the pushes of the last seconds too, and writes them if the leader goes. Workers count a push as
+//   If it has overflowed, a row with only the time notifies the other masters of the gap.
+// - A standby keeps the pushes of the last seconds too, and writes them if the leader dies. Workers count a push as
 //   delivered when any master has it.
 // - So a push may be in two rows. That is harmless, because its pieces carry their positions.
 // - A leader that hands over writes all that it has accepted, and its successor reads that before it serves a log.
@@ -40,7 +40,7 @@ export interface DatabaseLogsPorts {
   readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
   readonly leads: () => boolean;
-  /** Whether this master is connected to a leader, which writes what this one gets. */
+  /** Whether this master is connected to a leader, which will write the pushes that this master receives. */
   readonly isCovered: () => boolean;
   /** The room that the database has for logs now. */
   readonly bytesMax: () => number;
@@ -53,10 +53,10 @@ interface Push {
   isOwed: boolean;
 }
 
-/** A standby notices well within this time that the leader is gone. */
+/** A standby notices the loss of the leader well within this time. */
 const spareMs = 15_000;
 const rowBytes = 1024 * 1024;
-/** The row of a gap is one number. Anything gzipped is longer. */
+/** The size of a gap's row, which holds one number. Any gzipped row is longer. */
 const gapBytes = 8;
 const pruneMs = 10 * 60_000;
 const stopMs = 3_000;
@@ -79,7 +79,7 @@ export class DatabaseLogs {
   #isBehind = true;
   #hasDamage = false;
   #wasLeader = false;
-  /** When a buffer last overflowed: this master's, that as far as a row says it, and another master's. */
+  /** When a buffer last overflowed: this master's, this master's as recorded in a row, and another master's. */
   readonly #gapWall = { own: 0, written: 0, read: 0 };
   #pruned = { at: -Infinity, bytesMax: Infinity };
   #writing = Promise.resolve();
@@ -161,7 +161,7 @@ export class DatabaseLogs {
     if (this.#ports.bytesMax() > 0) await this.#inTurn(() => this.#writeOwed());
   }
 
-  /** Writes what is owed, and drops old rows. It never rejects. */
+  /** Writes the pushes that this master is responsible for, and deletes old rows. It never rejects. */
   flush(): Promise<void> {
     return this.#inTurn(() => this.#write());
   }
@@ -198,10 +198,10 @@ export class DatabaseLogs {
     this.#inherited = undefined;
   }
 
-  /** Call this before a read. It replays the newest rows, if they may have logs that no master can be asked for. */
+  /** Call this before a read. It replays the newest rows if they may hold logs that no reachable master has. */
   async refresh(): Promise<void> {
     const { leads, isCovered } = this.#ports;
-    // A master that is behind tells its readers so.
+    // A master that is behind reports that to its readers instead.
     if (this.#isBehind || isCovered()) return;
     await (leads() ? (this.#inherited ??= this.#replayNewest()) : this.#replayNewest());
   }
@@ -385,7 +385,10 @@ async function unpack(row: Uint8Array): Promise<Uint8Array[]> {
   return bodies;
 }
 
-/** Makes the segments skip what they have. Bundled pieces are spared that search, since each read drops their doubles. */
+/**
+ * Marks pieces as resent, so that the segments skip stored bytes. Bundled pieces skip that search, because reads
+ * deduplicate them.
+ */
 function asResent(body: Uint8Array): Uint8Array {
   const pieces = decodePieces(body, crc32).map((piece) =>
     isBundled(piece) ? piece : { ...piece, flags: piece.flags | pieceFlags.again },

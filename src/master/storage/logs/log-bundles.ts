@@ -1,5 +1,5 @@
-// The logs of small jobs in one segment. All their pieces of one push are one row, a *bundle*. A row and three
-// index entries for each piece would cost more than the rest of such a job's line.
+// Stores the logs of small jobs in one segment. All their pieces from one push share one row, called a *bundle*. A row
+// and three index entries per piece would cost more than the rest of storing such a job's output.
 //
 // Job ids are random, so each push would rewrite most pages of an index of them. Therefore the index is in
 // memory while the segment is written, and goes to the disk once, when the segment is sealed.
@@ -19,7 +19,7 @@ const buckets = 4_096;
 /** A reader unpacks all bundled pieces of a job, so there must be few. */
 const bundledBytesMax = 2_048;
 
-/** It does not depend on a piece's length, so that two pieces for the same position meet in one table. */
+/** The result does not depend on a piece's length, so that two pieces for the same position end up in the same table. */
 export function isBundled({ task, from, flags }: LogPiece): boolean {
   return task === 0 && from < bundledBytesMax && (flags & pieceFlags.rolls) === 0;
 }
@@ -91,7 +91,7 @@ export class LogBundles {
     this.#index = undefined;
   }
 
-  /** Forgets what a transaction that was rolled back has done. */
+  /** Discards the in-memory changes of a transaction that was rolled back. */
   reload(): void {
     this.#index = undefined;
     this.#isSealed = this.#sql.anyBucket.get() !== undefined;

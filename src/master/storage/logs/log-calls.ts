@@ -12,7 +12,7 @@ export interface LogRead extends LogAddress {
 
 /** Contiguous bytes of a log. */
 export interface LogBytes {
-  /** The output before `offset` was dropped on purpose. Other masters do not say this. */
+  /** The output before `offset` was dropped on purpose. Responses from other masters never set this. */
   readonly isAfterGap?: true;
   /** The position of the first byte. It is later than requested if this master has a gap there. */
   readonly offset: number;

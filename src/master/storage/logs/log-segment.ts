@@ -1,5 +1,5 @@
-// One segment of a master's logs: an SQLite file of pieces that is deleted as a whole. Only the old output of
-// replicas goes earlier. Runs in the log thread.
+// One segment of a master's logs: an SQLite file of pieces that is deleted as a whole. Only the old output of replicas is
+// deleted earlier. Runs in the log thread.
 
 import { renameSync, rmSync, statSync } from "node:fs";
 import { crc32 } from "node:zlib";
@@ -125,7 +125,7 @@ export class LogSegment {
     this.#bytes = fileBytes(this.file);
   }
 
-  /** Gives up the memory and the room that only writing needs. */
+  /** Releases the memory and disk space that only writing needs. */
   seal(): void {
     if (!this.takesMore) return;
     this.#inTransaction(() => this.#bundles?.seal());

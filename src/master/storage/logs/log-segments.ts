@@ -112,7 +112,10 @@ export class LogSegments {
     for (const segment of empty) segment.remove();
   }
 
-  /** Only whole segments expire. So each day begins a new one, or a quiet cluster would keep its logs for years. */
+  /**
+   * Only entire segments expire, so a new segment begins each day. Otherwise a quiet cluster would keep its logs for
+   * years.
+   */
   #current(wall: number): LogSegment {
     const last = this.#all.at(-1);
     const isFromEarlierDay =

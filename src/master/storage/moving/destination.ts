@@ -24,7 +24,7 @@ export interface DestinationOptions {
   readonly given?: { readonly token?: string | undefined; readonly key?: string | undefined };
 }
 
-/** Both calls may be repeated, and throw if something else has the location. */
+/** Both calls may be repeated, and throw if the location is already in use by something else. */
 export interface Destination {
   /** How the entry `moved` names the location. */
   readonly to: { readonly cluster: string; readonly prefix: string };

@@ -64,7 +64,7 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   return lastBatch(machine, basename(first), options.to);
 }
 
-/** Leaves out the folders that a trim has overtaken. Their masters copy from another when they start. */
+/** Omits the folders that are behind the journal's trim point. Their masters copy from another master when they start. */
 async function thoseThatReach(
   journal: Journal,
   dirs: readonly string[],

@@ -47,7 +47,7 @@ export interface MoveBackOptions extends Pick<LastBatchOptions, "onLevel"> {
 export interface MovedBack {
   /** The master that has the journal. It is null if the journal was in SQLite already. */
   readonly master: string | null;
-  /** The addresses of former masters that etcd may not keep out. */
+  /** The addresses of former masters that closing etcd may not have fenced. */
   readonly watched: readonly string[];
   /** The needed blobs that are not on this machine. Only the run that closes etcd counts them. */
   readonly blobsElsewhere?: number;
@@ -107,7 +107,7 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
     blobsElsewhere = await checkStored(state, { ...closing, master });
   };
   const first = await prepareLastBatch({ dataDir, url, ids, log, check, onLevel: closing.onLevel });
-  // The election has fenced the close of an earlier try, so that try's file is no longer needed.
+  // The election has fenced an earlier attempt to close etcd, so that attempt's file is no longer needed.
   removeDatabase(temp);
   await beginSqliteJournal(temp, first);
   syncFolderSync(dataDir);

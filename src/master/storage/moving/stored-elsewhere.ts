@@ -1,6 +1,7 @@
-// Checks what would stay behind on other machines when the masters of one data directory continue alone (M3).
-// The journal does not say where a blob is, only which workers hold any (B14). So a blob that is not here passes if
-// workers that still run may have it. It does not pass if only the other masters or a stopped worker can have it.
+// Checks which stored data would be left on other machines when the masters of one data directory continue alone (M3).
+// The journal does not record where a blob is, only which workers hold blobs at all (B14). A blob that is not on this
+// machine is therefore accepted if a running worker may have it, and refused if only other masters or stopped workers can
+// have it.
 
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -19,7 +20,7 @@ export interface StoredOptions {
   readonly dataDir: string;
   /** The master that stays. */
   readonly master: string;
-  /** Passes although this machine lacks stored values. */
+  /** Accepts the move even if this machine lacks stored values. */
   readonly force?: boolean | undefined;
   readonly log: Log;
 }

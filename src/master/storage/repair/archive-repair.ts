@@ -66,7 +66,7 @@ interface Attempt {
   heardAt: number;
 }
 
-/** `skein status --wait` needs a longer period of calm, so it never ends between two surveys that differ. */
+/** `skein status --wait` requires a longer period without alerts, so it never ends between two surveys that differ. */
 const surveyMs = 2_000;
 const backoff = { firstMs: 1_000, maxMs: 600_000 };
 

@@ -28,7 +28,7 @@ export class RepairFiles {
   readonly #options: RepairFilesOptions;
   readonly #work: string;
   #staged: Staged | undefined;
-  /** Gives the folder to one step at a time. */
+  /** Serializes the steps that use the folder. */
   #turn: Promise<void> = Promise.resolve();
 
   constructor(options: RepairFilesOptions) {

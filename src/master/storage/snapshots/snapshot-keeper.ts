@@ -96,7 +96,10 @@ export class SnapshotKeeper implements AsyncDisposable {
   #defersTrims = false;
   /** The index of the newest verified snapshot, or 0. Standbys report it to the leader. */
   newest = 0;
-  /** The last durable batch, as it was encoded. Its hash vouches for all that this master's files hold. */
+  /**
+   * The last durable batch, as it was encoded. The hash chain that ends in it verifies the batches in this master's
+   * files.
+   */
   lastBatch: Uint8Array | undefined;
   /** The size of all batches that have become durable since this master loaded its state. */
   appendedBytes = 0;
@@ -405,7 +408,7 @@ function backlogOf(state: State): Backlog {
   return { bytes: state.bytes, packed: state.jobs.packedCount };
 }
 
-/** Returns its error, because the loop may repeat a read where nobody would catch one. */
+/** Returns its error instead of throwing, because the loop may repeat a read in a context where nothing would catch it. */
 function writeLive(state: State, file: string): Error | undefined {
   try {
     writeSnapshotSync(file, { ...state, digest: digestOf(state) }, snapshotChunks(state));

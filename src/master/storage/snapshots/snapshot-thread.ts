@@ -92,7 +92,7 @@ async function foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOut
   return { kind: "folded" };
 }
 
-/** Each batch holds the hash of the one before it, so the last hash vouches for all of them. */
+/** Each batch holds the hash of the one before it, so the last hash verifies all of them. */
 async function readChain(segment: Segment, last: ChainEnd): Promise<StoredBatch[]> {
   const batches = (await readSegment(segment))
     .filter(({ index }) => index > state.index && index <= last.index)
@@ -116,7 +116,7 @@ async function finish() {
   const header = { journalId, index, term, time, wall, digest: own };
   const isLarge = state.bytes > collectAboveBytes;
   const check = async (file: string) => {
-    // Let go of this state first, or the process would hold three.
+    // Release this state first, or the process would hold three copies of the state.
     close();
     if (isLarge) await collectInSteps();
     await checkLoads(file, spill);

@@ -99,7 +99,7 @@ export class Scratch {
       file.write(slot, bytes);
       return true;
     } catch {
-      // The held bytes count toward the state's limit, and the watch of the disk reports the cause.
+      // The held bytes count toward the state's limit, and the disk monitor reports the cause.
       this.#retryAfter(retryMs);
       return false;
     }

@@ -1,6 +1,6 @@
-// Notices another cluster in the same bucket (O7). A copy of the database has the original's journal id and list,
-// so each would delete what the other needs. A marker's key says where its writer's journal stood, and until when
-// the marker counts. One listing thus reads all markers.
+// Detects another cluster that uses the same bucket (O7). A copy of the database has the original's journal id and list
+// of objects, so each cluster would delete what the other needs. Each leader writes a marker object, whose key encodes
+// the leader's journal position and the marker's expiry. One listing therefore reads all markers.
 
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import type { JournalPosition } from "../../../protocol/model/cluster.ts";
@@ -11,7 +11,7 @@ const markEveryMs = 3_600_000;
 
 export class Markers {
   readonly prefix: string;
-  /** The wall-clock time until which another cluster's marker counts, if there is one. */
+  /** The wall-clock time at which another cluster's marker expires, if there is one. */
   sharedUntil: number | undefined;
   readonly #ports: StorePorts;
   readonly #bucket: LocationCalls;
@@ -42,7 +42,7 @@ export class Markers {
       } else if (Number(until) < retentionClock.wall()) outdated.push(key);
       else sharedUntil = Math.max(sharedUntil ?? 0, Number(until));
     }
-    // A new copy still takes this leader's last marker for its own.
+    // A new copy of the cluster still mistakes this leader's last marker for its own.
     if (sharedUntil !== undefined && this.sharedUntil === undefined) this.#dueAt = -Infinity;
     this.sharedUntil = sharedUntil;
     if (outdated.length > 0) yield* call((done) => this.#bucket.delete(outdated, done));

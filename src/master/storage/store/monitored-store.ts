@@ -11,7 +11,7 @@ import type { Done, LocationCalls } from "./store-ports.ts";
 
 type Verb = "put" | "get" | "list" | "delete";
 
-/** Whoever waits for a call repeats it. So a failure that is older than this holds nobody up. */
+/** A caller that still needs a failed call repeats it, so a failure older than this is not blocking anyone. */
 const failureMs = 120_000;
 
 export class MonitoredStore implements LocationCalls {
@@ -117,7 +117,7 @@ export async function* onError(
   }
 }
 
-/** Throws `payload_differs` in place of the last chunk, so that wrong bytes never arrive whole. */
+/** Throws `payload_differs` instead of yielding the last chunk, so that a corrupt object is never delivered completely. */
 export async function* checked(
   chunks: ObjectBody["chunks"],
   { hash, size }: { readonly hash?: string; readonly size: number },

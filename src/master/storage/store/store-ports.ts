@@ -30,13 +30,13 @@ export interface StorePorts {
   random(): string;
   /** Reads the keys that the rows of checkpoints name now. */
   checkpointKeys(done: Done<Iterable<string>>): void;
-  /** Stores a payload that is no blob from any master's copy, if there is one. */
+  /** Uploads a payload other than a blob from any master's copy, if there is one. */
   refill(hash: string, done: Done): void;
-  /** The store has turned out to lack this payload. */
+  /** Called when a payload turns out to be missing from the store. */
   struck(hash: string): void;
 }
 
-/** The term, as the upkeep of one location sees it. */
+/** The parts of the leader's term that the maintenance of one store location needs. */
 export interface UpkeepOwner {
   /** The keys of uploads that nothing names yet. */
   readonly working: ReadonlySet<string>;

@@ -35,7 +35,10 @@ export class StoreReconciler {
     this.stop = repeat(ports, everyMs, () => this.#round());
   }
 
-  /** An early listing finds the remains. An entry for each failure would fill the trash during an outage. */
+  /**
+   * Schedules an early listing to find what the upload left behind. An entry per failure would fill the trash during an
+   * outage.
+   */
   uploadFailed(): void {
     this.#failedAt = this.#ports.clock.now();
     this.#listAt = Math.min(this.#listAt, this.#failedAt + this.#calls.graceMs / 2);
@@ -65,7 +68,7 @@ export class StoreReconciler {
     const found = yield* call<ReadonlySet<string>>((done) => this.#calls.list(prefix, done));
     const missing: string[] = [];
     for (const { key } of recorded.filter((one) => one.place === place && !found.has(one.key))) {
-      // A listing that lags behind must not cost the last copy.
+      // A listing may be stale, so confirm that the object is missing. A mistake could lose the last copy.
       if (!(yield* call<boolean>((done) => this.#calls.exists(key, done)))) missing.push(key);
     }
     yield* this.#record("missing", missing);
@@ -93,7 +96,7 @@ export class StoreReconciler {
     const keys = due.filter((key) => !named.has(key));
     if (keys.length > 0) yield* call((done) => this.#calls.delete(keys, done));
     yield* this.#record("deleted", keys);
-    // What a checkpoint names waits for another grace, so that it does not block the keys behind it.
+    // Keys that a checkpoint names get another grace period, so that they do not block the keys behind them.
     const spared = due.filter((key) => named.has(key));
     yield* this.#record("discarded", spared);
     return keys.length === keysAtOnce;

@@ -39,7 +39,7 @@ export interface StoreFacts {
   readonly objects: number;
   /** The named payloads, other than blobs, that the store lacks. Undefined until this master leads and has listed. */
   readonly lacking: number | undefined;
-  /** Set while another cluster uses the bucket. Its marker counts until this wall-clock time. */
+  /** Set while another cluster uses the bucket. Its marker expires at this wall-clock time. */
   readonly sharedUntil: number | undefined;
 }
 
@@ -110,7 +110,7 @@ export class Store {
     return this.find(hash) !== undefined;
   }
 
-  /** Opens a payload, if the store has it. The leader strikes out an object that is missing or damaged. */
+  /** Opens a payload, if the store has it. The leader removes a missing or damaged object from the journal's list. */
   async read(hash: string, options?: GetOptions): Promise<Chunks | undefined> {
     const found = this.find(hash);
     if (!found) return undefined;
@@ -121,7 +121,7 @@ export class Store {
     return undefined;
   }
 
-  /** Opens any object. A whole read checks the SHA-256, and a part of it only its length. */
+  /** Opens any object. A complete read checks the SHA-256, and a partial read checks only the length. */
   async readObject(
     object: Hashed,
     { range, signal }: GetOptions = {},
@@ -133,7 +133,10 @@ export class Store {
     return chunks && checked(chunks, expected, `The object ${object.key} in ${place.address}`);
   }
 
-  /** It may be the last copy, and the network may be to blame. So only a second bad read counts. */
+  /**
+   * The object may be the last copy, and the network may have caused the error, so only a second bad read counts as
+   * damage.
+   */
   async #verify(object: Hashed): Promise<void> {
     const { place, key } = object;
     if (!this.#term || !this.#options.loop.peek(({ store }) => isListed(store, key))) return;
@@ -223,7 +226,7 @@ export class Store {
   }
 }
 
-/** A master without the cluster's bucket would take its objects for lost. So it does not start, or halts (O8). */
+/** A master without the cluster's bucket would consider its objects lost, so it refuses to start, or halts (O8). */
 export function checkBucket(
   recorded: string | null,
   objects: ObjectStores,
