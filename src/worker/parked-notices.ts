@@ -29,7 +29,7 @@ const periodMs = 10_000;
 /** Step names may differ from job to job, and messages quote them. */
 const causesPerTaskMax = 3;
 
-/** The jobs of one task and version, until a period passes in which all were announced. */
+/** The parked jobs of one task and version. It is kept until a period passes in which no notice was suppressed. */
 interface Flood {
   readonly causes: Set<string>;
   unannounced: number;
@@ -99,7 +99,7 @@ export function withoutIds(message: string): string {
   return message.replaceAll(/[\w-]+/g, (word) => (/\d/.test(word) ? "" : word));
 }
 
-/** The notice for people. It quotes the task's text as it is. */
+/** The human-readable notice. It quotes the task's text unchanged. */
 export function parkedText(notice: ParkedNotice): string {
   const { task } = notice;
   if (notice.kind === "more") {

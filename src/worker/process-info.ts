@@ -1,4 +1,4 @@
-// What every kind of worker tells the masters about its process.
+// The information about its process that every kind of worker reports to the masters.
 
 import { hostname } from "node:os";
 import { networkId } from "../lib/network-id.ts";

@@ -156,7 +156,10 @@ class LogRead {
     return bytes;
   }
 
-  /** The follower of a silent attempt searches only at first and at the end. New output is in memory. */
+  /**
+   * A follower of a silent attempt searches the segments only at the start and when the attempt ends. Any output in
+   * between is found in memory.
+   */
   async #search(live: boolean): Promise<Uint8Array | undefined> {
     if (this.#searchedLive === live) return this.#short;
     this.#searchedLive = live;

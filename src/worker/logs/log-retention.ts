@@ -31,7 +31,10 @@ export interface LogRetentionOptions {
 }
 
 const everyMs = 3_600_000;
-/** A busy worker fills its room in minutes. So it also looks whenever it has written this share of it. */
+/**
+ * A busy worker reaches the size limit in minutes, so retention also runs whenever this share of the limit has been
+ * written.
+ */
 const growthShare = 1 / 8;
 
 /** Removes old logs now, and from time to time until it is stopped. */

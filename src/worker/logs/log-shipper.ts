@@ -4,10 +4,10 @@
 //   and the process free for sessions and results.
 // - The same body is retried until a master stores it. The goal is two copies, preferably on the leader and
 //   one standby.
-// - Short logs go first, as they lie in their segments. A long log has its beginning there too, so the output
-//   in files goes only with a body that leaves nothing behind in the segments.
-// - A file that a scan has found repeats that beginning. A master drops only what it had before a body, so such a
-//   file goes in a body of its own, right after the short logs.
+// - Short logs are pushed first, in the order of their segments. The beginning of a long log is in a segment too, so
+//   output from files is added only to a body that includes everything remaining in the segments.
+// - A file that a scan has found repeats that beginning. A master deduplicates only against earlier bodies, so such a
+//   file is sent in a separate body, right after the short logs.
 // - Approximate progress is saved to disk, so a restarted worker pushes the rest.
 
 import { readFile } from "node:fs/promises";
@@ -42,7 +42,7 @@ const shortRoomBytes = limits.logPushBytesMax / 4;
 interface Body extends PushBody {
   /** More output is waiting that did not fit. */
   readonly isFull: boolean;
-  /** It goes next, so that a steady flow of short logs cannot hold it up. */
+  /** A body that is sent next, so that a steady flow of short logs cannot starve it. */
   readonly following?: Body | undefined;
 }
 
@@ -183,7 +183,7 @@ export class LogShipper {
   async #nextBody(): Promise<Body | undefined> {
     await this.#started;
     const { segments } = this.#o.logs;
-    // The files are cut first. So the segments, which are read afterward, have the beginning of each.
+    // The files are read before the segments, so the segments are certain to contain the beginning of each file's log.
     const cut = await this.#backlog.next(limits.logPushBytesMax - shortRoomBytes);
     const room = limits.logPushBytesMax - (cut?.bytes.length ?? 0);
     const appends = this.#appends.all;

@@ -2,8 +2,8 @@
 // pushes them to the masters, and serves readers from them.
 //
 // No attempt ever waits for its log. If the masters cannot keep up, the oldest pieces are dropped, and the masters
-// report the gap in the positions to their readers. A few large values fill the buffer faster than any push empties
-// it, so values that no master has yet may take more memory.
+// report the gap to their readers. A few large emitted values fill the buffer faster than any push empties it, so
+// values that have not been pushed yet may take more memory.
 
 import { crc32 } from "node:zlib";
 import { delay } from "../../lib/abort.ts";
@@ -38,7 +38,7 @@ type OnPart = (part: LogFilePart) => void | Promise<void>;
 
 /** What a piece takes in memory beyond its bytes. */
 const overheadBytes = 256;
-/** Each poll by a follower makes a piece, so output collects for this long after the last. */
+/** Each poll by a follower creates a piece, so output is collected for this long after the previous piece. */
 const gatherMs = 10;
 /** Followers also poll, because they are not notified when an attempt ends without a log. */
 const pollAgainMs = 100;
@@ -119,7 +119,7 @@ export class MemoryLogs {
     this.#dropOldest();
   }
 
-  /** Drops an eighth more than it must, because removing from the front moves all other pieces. */
+  /** Drops an eighth more than necessary, because removing from the front of the array moves all other pieces. */
   #dropOldest(): void {
     const before = this.#bytes;
     if (before <= limits.hostedLogBytesMax) return;
@@ -227,7 +227,7 @@ export class MemoryLogs {
     }
   }
 
-  /** Skips the first `seen` pieces of all logs, so that a follower looks at each only once. */
+  /** Skips the first `seen` pieces of all logs, so that a follower examines each piece only once. */
   #piecesOf(address: AttemptAddress, seen: number) {
     const key = keyOf(address);
     const open = this.#open.get(key);

@@ -15,7 +15,9 @@ export class OwnFile {
   /** The positions at which the parts of a rolling log begin. */
   readonly #starts: number[] | undefined;
   #end = 0;
-  /** The file may hold bytes beyond its end: those of a failed write, or of a cluster before its restore. */
+  /**
+   * The file may have stale bytes beyond the log's end, from a failed write or from before the cluster was restored.
+   */
   #isUnsure = true;
 
   constructor(folder: string, address: AttemptAddress) {
@@ -55,7 +57,10 @@ export class OwnFile {
     this.#end += bytes.length;
   }
 
-  /** Removes a partial record. An empty file goes too, because it would hide what the segments have of the log. */
+  /**
+   * Removes a partial record. An empty file is deleted, because it would hide the part of the log that is in the
+   * segments.
+   */
   async #rollBack(file: string): Promise<void> {
     const size = this.#end - (this.#starts?.at(-1) ?? 0);
     await (size === 0 ? rm(file) : truncate(file, size)).catch(unlessMissing);

@@ -5,7 +5,7 @@
 //
 // - Nothing in memory grows with the number of logs. A search reads four bytes of each filter, and then scans
 //   the few segments that may have the log. A segment without a filter, as after a crash, is always scanned.
-// - A process never appends to the segment of another. So a torn end needs no repair, and readers stop there.
+// - A process never appends to another process's segment. So a torn tail needs no repair, and readers stop there.
 
 import { mkdir, open, readdir, readFile, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -21,9 +21,9 @@ import { openIfThere, readRange } from "./read-range.ts";
 
 export const segmentsFolder = "short";
 
-/** Only whole segments expire, so a quiet worker must begin new ones too. */
+/** Retention removes only entire segments, so even a quiet worker must start a new segment after this time. */
 const segmentMs = 86_400_000;
-/** With 100,000 logs in a segment, the filter is wrong about three times in a thousand. */
+/** With 100,000 logs in a segment, the filter's false positive rate is about 0.3%. */
 const filterBytes = 256 * 1_024;
 /** A master may have to look up each piece's job in its archive before it answers a push. */
 const piecesMax = 4_096;
@@ -45,7 +45,7 @@ export interface SegmentPosition {
 export interface FoundPieces {
   readonly bytes: Uint8Array;
   readonly next: SegmentPosition;
-  /** These are the last pieces of all that were written when the call began. */
+  /** The result includes every piece that had been written when the call began. */
   readonly isAll: boolean;
 }
 
@@ -121,7 +121,7 @@ export class SharedSegments {
     return open(this.#file(number, "pieces"), "a");
   }
 
-  /** It does not hold up the next write. If it fails, a missing filter only makes searches slower. */
+  /** Writes the filter in the background. If that fails, the missing filter only makes searches slower. */
   #seal(): void {
     const { number, filter, handle } = this.#current ?? {};
     this.#current = undefined;
@@ -141,7 +141,7 @@ export class SharedSegments {
         ({ task, attempt, bytes, crc }) =>
           task === address.task && attempt === address.attempt && crc32(bytes) === crc,
       );
-      // The copies let go of the segment's bytes.
+      // Copy the pieces, so that they do not retain the segment's buffer.
       pieces.unshift(...found.map((piece) => ({ ...piece, bytes: Buffer.from(piece.bytes) })));
       const first = pieces.findLastIndex(({ from }) => from === 0);
       if (first >= 0) return joined(pieces.slice(first));
@@ -158,7 +158,7 @@ export class SharedSegments {
     return word?.length !== 4 || (word.readInt32LE() & bits) === bits;
   }
 
-  /** Returns the next whole pieces of one segment. It passes over what is torn, damaged or removed. */
+  /** Returns the next complete pieces of one segment. It skips data that is torn, damaged or removed. */
   async piecesFrom(position: SegmentPosition, bytesMax: number): Promise<FoundPieces> {
     const { segment, offset } = position;
     const none = { bytes: new Uint8Array(0), next: position, isAll: true };
@@ -174,7 +174,7 @@ export class SharedSegments {
     }
     if (current) current.isBroken = true;
     const later = (await this.#numbers()).find((number) => number > segment);
-    // A position that an earlier process saved is above all numbers if the clock has gone back since.
+    // If the clock has been set back, a position that an earlier process saved may exceed all segment numbers.
     const following = later ?? this.#current?.number ?? segment;
     if (following === segment) return none;
     if (fault !== undefined) {

@@ -8,7 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { TaskError } from "../../protocol/model.ts";
 import { processMask } from "../secrets/process-secrets.ts";
 
-/** These have their own places in a `TaskError`, or in its end reason. */
+/** These fields are stored elsewhere in a `TaskError`, or in its end reason. */
 const elsewhere: ReadonlySet<string> = new Set([
   "name",
   "message",

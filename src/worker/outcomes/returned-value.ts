@@ -1,4 +1,4 @@
-// Takes what a task's function or a step has returned, which may be any value at all (Y2).
+// Handles the return value of a task's function or of a step, which may be any value at all (Y2).
 
 import { types } from "node:util";
 import { placeholder, whyUnusable } from "../../values/unusable.ts";

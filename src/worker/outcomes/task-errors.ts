@@ -28,7 +28,7 @@ export function errorBytes(error: TaskError): Uint8Array {
 
 /** Converts any thrown value, masks its secrets, and appends its causes to the stack. */
 export function toTaskError(thrown: unknown): TaskError {
-  // This reads the environment again, for all that is then copied from the error.
+  // Reread the environment, so that everything copied from the error is masked with the current secrets.
   processMask("error");
   if (!isErrorLike(thrown)) {
     return { name: "Error", message: `a non-Error value was thrown: ${shortInspect(thrown)}` };

@@ -40,7 +40,7 @@ export type ResolvedInput =
   | { readonly kind: "input"; readonly input: Uint8Array }
   /** The referenced data no longer exists. The attempt ends with payload_gone. */
   | { readonly kind: "gone"; readonly message: string }
-  /** Nobody can send a blob now, or there is no room for it. The attempt ends with no_input. */
+  /** No peer can send a blob now, or there is no space for it. The attempt ends with no_input. */
   | { readonly kind: "away"; readonly message: string; readonly hash: string }
   /** No slot could read the input. The attempt ends with bad_input. */
   | { readonly kind: "too large"; readonly message: string };
@@ -90,7 +90,7 @@ export class InputResolver {
   readonly #blobs: BlobSource | undefined;
   /** Keyed by path, least recently used first. */
   readonly #cache = new Map<string, Cached>();
-  /** The shared requests in flight, by the hashes that they may bring. */
+  /** The shared requests in flight, keyed by the hashes that they may return. */
   readonly #arriving = new Map<string, Promise<void>>();
   readonly #cacheBytesMax: number;
   #cacheBytes = 0;
@@ -164,7 +164,9 @@ export class InputResolver {
     return this.#line(withoutLineEnd(answer.value), signal);
   }
 
-  /** Like `payload`, for a small file. If it must be fetched, the request also brings the small ones of `likely`. */
+  /**
+   * Like `payload`, for a small file. If it must be fetched, the request also prefetches the small files in `likely`.
+   */
   async smallPayload(
     file: WantedFile,
     { downloads, likely }: { downloads: SmallDownloads; likely: () => readonly WantedFile[] },
@@ -306,7 +308,7 @@ function sizeOf(line: Uint8Array): number {
   return "stored" in reference ? reference.stored.size : line.length;
 }
 
-/** In the place of a result that it does not have, the master says why. */
+/** If the master lacks a result, it sends the reason in place of the result. */
 function checkResult(job: string, line: Uint8Array): void {
   const note: object = isReferenceLine(line) ? referenceIn(line) : {};
   const { task, state, gone, error } = note as MissingResult; // see the results route

@@ -183,7 +183,7 @@ export class MasterHttp implements AsyncDisposable {
     }
   }
 
-  /** Large bytes become a stream, because one write would show no progress until its end. */
+  /** Converts a large buffer to a stream, because a single write would show no progress until it finished. */
   #counted(given: HttpRequest["body"]): HttpRequest["body"] {
     const isLarge = given instanceof Uint8Array && given.length > chunkBytes;
     const body = isLarge ? Readable.from(chunksOf(given), { highWaterMark: 1 }) : given;

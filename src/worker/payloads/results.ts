@@ -71,7 +71,10 @@ export interface StoreResultOptions {
   readonly onWaits?: (why: string) => void;
   /** One copy of a blob is enough. */
   readonly scratch?: boolean;
-  /** Called when a result is on this worker's disk, and only its other copy or its object in the store is missing. */
+  /**
+   * Called when a result is on this worker's disk, and only its second copy or its object in the store is still
+   * missing.
+   */
   readonly onCopying?: () => void;
   /** Other small results may be stored at the same time, and can share a request. */
   readonly isOneOfMany?: boolean;

@@ -9,7 +9,7 @@ import { bytesOf, type ResultSource } from "./upload.ts";
 
 const path = "/v1/payloads:small";
 
-/** A response has the hashes that the leader has stored. */
+/** The response lists the hashes that the leader has stored. */
 export type SmallUploads = SharedRequests<ResultSource, readonly string[]>;
 
 export function smallUploads(

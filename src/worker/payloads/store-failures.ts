@@ -48,7 +48,7 @@ export class StoreDeadline {
   }
 }
 
-/** Returns undefined for failures that should pass soon or with the next leader. */
+/** Returns undefined for transient failures, including those that a new leader should resolve. */
 function whyOf({ status, code, detail }: LeaderFailure, size: number): string | undefined {
   if (status === 507) return `the master's disk has no space for its ${sizeText(size)}`;
   if (code !== "internal" && code !== "stalled") return undefined;

@@ -1,4 +1,4 @@
-// What slots ask of the worker about stored files. ../data implements it.
+// The interface through which slots request stored files from the worker. ../data implements it.
 
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { StoreResultOptions } from "./results.ts";
@@ -45,11 +45,11 @@ export interface TaskFiles {
    * The outcome must list them in `payloads`. If this rejects, it has taken no reference.
    */
   secure(files: readonly StoredResult[], wishes: StoreResultOptions): Promise<void>;
-  /** Aborts pending calls and lets go of the files. Call it when the attempt has ended, after `secure`. */
+  /** Aborts pending calls and releases the files. Call it when the attempt has ended, after `secure`. */
   release(): void;
 }
 
-/** Nobody can send an input now, or this worker has no room for it (B10). */
+/** No peer can send an input now, or this worker has no space for it (B10). */
 export class NoInputError extends Error {
   override readonly name = "NoInputError";
   readonly hash: string;

@@ -1,9 +1,9 @@
-// Knows where each replica of this worker takes calls, from the moment it is ready until it has exited.
+// Tracks the local address of each replica of this worker, from when it is ready until it has exited.
 
 export class ReplicaAddresses {
   /** `ReplicaEndpoint.local` by `replicaId`. */
   readonly all = new Map<string, string>();
-  /** Called before the leader hears of a replica. `local` is undefined when the replica has exited. */
+  /** Called before the replica is reported to the leader. `local` is undefined when the replica has exited. */
   onChange: (id: string, local: string | undefined) => void = () => {};
 
   set(id: string, local: string): void {

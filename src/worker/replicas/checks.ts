@@ -1,4 +1,4 @@
-// The single checks of a replica. Each resolves with what is wrong, or with undefined, and never rejects.
+// The individual health checks of a replica. Each resolves with a fault, or with undefined, and never rejects.
 
 import { connect, type NetConnectOpts } from "node:net";
 import { requestOnce } from "../../lib/http/pool.ts";
@@ -6,7 +6,7 @@ import { dialLocal } from "../../lib/tls/opening.ts";
 import { healthHeader } from "./wire.ts";
 
 export interface Fault {
-  /** `late`: nothing came in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which waiting will not fix. */
+  /** `late`: no response in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which waiting will not fix. */
   readonly kind: "late" | "closed" | "refused" | "failed";
   readonly text: string;
 }
@@ -16,9 +16,9 @@ type Visitor = { readonly host: string; readonly "x-forwarded-proto"?: string };
 export type Check = (signal: AbortSignal) => Promise<Fault | undefined>;
 
 /**
- * The replica is healthy if `path` answers 2xx. Servers may insist on their own host or on HTTPS, so the check
- * asks as a visitor of each of the `hosts` would, and last as a program on this machine. It then keeps to the
- * first request that has passed.
+ * The replica is healthy if `path` responds with 2xx. Servers may require their own host name or HTTPS, so the check
+ * first imitates an external request to each of the `hosts`, and finally a local request. From then on, it uses the
+ * first variant that succeeded.
  */
 export function pathCheck(local: string, path: string, hosts: readonly string[]): Check {
   let requests: Visitor[] = [
@@ -65,9 +65,9 @@ function statusOf(local: string, path: string, visitor: Visitor, signal: AbortSi
 }
 
 /**
- * The replica is healthy if its port is open. The kernel also accepts connections for a process that hangs,
- * so the check closes its half and waits for the server to close the other. It demands that only of a server
- * that has done so before.
+ * The replica is healthy if its port is open. The kernel also accepts connections for a hung process, so the check
+ * half-closes the connection and waits for the server to close its side. This is required only of a server that has
+ * closed its side in an earlier check.
  */
 export function portCheck(local: string): Check {
   let closes = false;

@@ -15,7 +15,7 @@ export interface ReplicaEnd {
 
 const tailCharsMax = 2_000;
 
-/** The end of a slot that has exited without saying why. */
+/** The end reason and error for a slot that has exited without reporting a cause. */
 export function endOfExit(
   exit: ChildExit,
   output: string,

@@ -1,4 +1,5 @@
-// Decides when a replica is ready, and when it is sick (V9). The leader may know that a late one is only busy.
+// Decides when a replica is ready, and when it is sick (V9). If its checks only time out, the leader may know that it
+// is merely busy.
 //
 // Before it is ready, checks follow each other closely, so that a start costs little more than the program
 // needs. A replica that hangs is sick after one interval and three timeouts at most.
@@ -14,7 +15,7 @@ export interface HealthWatchOptions {
   readonly clock: Clock;
   /** All must pass. */
   readonly checks: readonly Check[];
-  /** Also called when the checks of a sick replica begin or cease to be late. */
+  /** Also called when the checks of a sick replica start or stop timing out. */
   readonly onChange: (state: "ready" | "sick", fault: Fault | undefined) => void;
 }
 
@@ -42,7 +43,7 @@ export class HealthWatch {
     const { clock, checks } = this.#o;
     const began = clock.now();
     const timeout = new AbortController();
-    // The timer also outlives a check that has passed, and ends the connection that it may have left.
+    // The timer keeps running after a successful check, and closes any connection that the check has left open.
     clock.after(limits.healthTimeoutMs, () => timeout.abort());
     const faults = await Promise.all(checks.map((check) => check(timeout.signal)));
     if (this.#state === "stopped") return;

@@ -1,8 +1,8 @@
-// Gives out the loopback ports of replicas. A port is not given out again for a while after its replica has
-// ended, because a gateway with an old table would send the calls of one service to another.
+// Allocates the loopback ports of replicas. A port is not reused for a while after its replica has ended, because a
+// gateway with a stale routing table would send the calls of one service to another.
 //
-// - A worker claims a port by binding a UDP socket to a port at a fixed distance. So the workers of one machine
-//   agree without sharing a file, whoever runs them.
+// - A worker claims a port by binding a UDP socket to the port at a fixed offset from it. So the workers of one machine
+//   coordinate without sharing a file, even if they run as different users.
 // - The claims end with the worker's process. It lists them in a file, and its successor renews them.
 
 import { randomInt } from "node:crypto";

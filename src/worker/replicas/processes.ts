@@ -35,8 +35,8 @@ function listenersAmong(pids: readonly number[], ownPort?: number): Listener[] {
 }
 
 /**
- * The addresses, with their ports, at which other machines may reach these processes. `$PORT` counts whoever has opened
- * it, because that may be a daemon such as Docker.
+ * The addresses, with their ports, at which other machines may reach these processes. `$PORT` is included whichever
+ * process has opened it, because that may be a daemon such as Docker.
  */
 export function exposedBy(pids: readonly number[], ownPort: number): string[] {
   const open = listenersAmong(pids, ownPort).filter(({ host }) => !isLoopback(host));

@@ -24,7 +24,7 @@ export class ReplicaProcess {
   readonly cookie = randomBytes(8).toString("hex");
   readonly folder: string;
   readonly child: SlotChild<FromReplica, ToReplica>;
-  /** Whoever owns the process sets them, and calls `removeFolders` after its exit. */
+  /** The owner of the process sets these handlers, and calls `removeFolders` after the process exits. */
   handlers: ChildHandlers<FromReplica> = {
     onMessages: () => {},
     onRaw: () => {},
@@ -51,7 +51,7 @@ export class ReplicaProcess {
     try {
       if (this.child.pid !== undefined) recordGroup(folder, this.child.pid, cookie);
     } catch (error) {
-      // A slot that the next worker could not find must not run.
+      // Without its record, the next worker could not find and kill this slot, so it must not run.
       this.child.kill();
       throw error;
     }

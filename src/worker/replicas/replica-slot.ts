@@ -2,8 +2,9 @@
 // other end of the pipe is replica-main.ts.
 //
 // - The slot runs one attempt, which ends with the process. So its outcome comes when no process is left.
-// - The first reason for an end stands. What a stopping program says afterwards is only in its log.
-// - A module can write to the pipe. Masters refuse a worker for an invalid message, so all is checked here.
+// - The first end reason wins. Whatever a stopping program reports afterwards appears only in its log.
+// - A module can write to the pipe, and masters reject a worker that sends an invalid message. So every message is
+//   validated here.
 
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -68,17 +69,17 @@ export class ReplicaSlot implements Slot {
   /** The process group of a command, as the worker numbers it. */
   #group = 0;
   #watch: HealthWatch | undefined;
-  /** What the agent was last told. It is undefined until the replica is ready. */
+  /** The state last reported to the agent. It is undefined until the replica is ready. */
   #serving: Serving | undefined;
   #measurements = 0;
-  /** What the agent is told if the replica is exposed before it is ready. */
+  /** The state reported to the agent if the replica exposes a port before it is ready. */
   #starting: Serving | undefined;
   /** These processes are older than the replica. */
   readonly #earlierPids = new Set(listPids());
   #onPong: (() => void) | undefined;
   #measured: { readonly at: number; readonly cpuMs: number } | undefined;
   #end: ReplicaEnd | undefined;
-  /** The first that fires kills the replica. */
+  /** The first of these timers to fire kills the replica. */
   readonly #killTimers: CancelTimer[] = [];
   #isGone = false;
 
@@ -96,7 +97,7 @@ export class ReplicaSlot implements Slot {
     this.#child = this.#process.child;
     this.#files = new FileAnswers(this.#process.folder, support, {
       send: (answer) => this.#child.send(answer),
-      // Once the replica serves, a file that cannot be had fails only the call that wants it.
+      // Once the replica is serving, an unavailable file fails only the call that needs it.
       abort: (_, { code, reason, hash }) => {
         if (!this.#serving) this.#stop(code, reason, 0, hash === undefined ? {} : { hash });
       },
@@ -246,7 +247,7 @@ export class ReplicaSlot implements Slot {
       this.#child.send({ kind: "ping" });
     });
 
-  /** Tells the agent how many cores the replica has used since the last call. */
+  /** Reports to the agent how many cores the replica has used since the last call. */
   measure(): void {
     if (this.#isGone) return;
     this.#searchPorts();
@@ -303,7 +304,7 @@ export class ReplicaSlot implements Slot {
     this.#stop(code, text, force ? 0 : this.#job.killGraceMs);
   }
 
-  /** If the signal has also reached the worker, the replica serves on until the leader has moved it. */
+  /** If the signal has also reached the worker, the replica keeps serving until the leader has moved it. */
   #signalled(): void {
     if (this.#support.isLeaving() || this.#end) return;
     const message = "it was stopped by a signal that did not come from its worker";

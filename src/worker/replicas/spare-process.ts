@@ -1,5 +1,5 @@
-// Keeps one process ready for the next module. Node and its HTTP take far longer to load than most modules do,
-// and a call to a sleeping service waits for all of it. The spare has run no user code.
+// Keeps one process ready for the next module. Node and its HTTP server take far longer to load than most modules do,
+// and a call to a sleeping service waits for the entire startup. The spare has run no user code.
 
 import type { CancelTimer } from "../../lib/clock.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";

@@ -27,7 +27,7 @@ export type ToReplica =
   | ReplicaOrder
   /** The slot is a spare. It loads all that a module may need. */
   | { readonly kind: "prepare" }
-  /** The replica finishes what runs, and exits. */
+  /** The replica finishes its running calls, and exits. */
   | { readonly kind: "stop" }
   | { readonly kind: "ping" }
   | SlotAnswer;
@@ -52,5 +52,8 @@ export type FromReplica =
   /** The slot is about to exit for this reason. */
   | { readonly kind: "failed"; readonly code: number; readonly error: TaskError };
 
-/** Marks the worker's own checks, which a full module must not refuse. Gateways remove such fields. */
+/**
+ * Marks the worker's own health checks, which a module must accept even at its concurrency limit. Gateways strip such
+ * headers.
+ */
 export const healthHeader = "skein-health";

@@ -27,7 +27,7 @@ export interface Spool {
   readonly problem: string | undefined;
   /** No attempt starts while more than this is unrecorded. The default is 80% of `limits.spoolBytesMax`. */
   readonly fullBytes?: number;
-  /** It stores nothing, so the worker need not wake for it. */
+  /** Set if the spool stores nothing, so the worker needs no timer to write to it. */
   readonly isAbsent?: true;
   append(reports: readonly WorkerReport[]): void;
   /** Reports up to this number are recorded. */
@@ -75,7 +75,7 @@ export class Reports {
   readonly #clock: Clock;
   readonly #spool: Spool;
   #pending = new Map<JobNumber, OutcomeItem[]>();
-  /** The entry of `#pending` that was used last. Most outcomes follow one of the same job. */
+  /** The most recently used entry of `#pending`. Most outcomes belong to the same job as the previous one. */
   #lastJob: JobNumber | undefined;
   #lastItems: OutcomeItem[] = [];
   readonly #returned = new RangeList();
@@ -175,7 +175,7 @@ export class Reports {
     this.#lastJob = undefined;
     this.#lastItems = [];
     this.#keepBlocks(batch, this.#returned.take());
-    // They come last, because a confirmation that overtakes its suspension is ignored.
+    // Follow-ups come last, because a confirmation that overtakes its suspension is ignored.
     while (this.#followUps.length > 0) {
       const followUps = this.#followUps.splice(0, followUpsMax);
       this.#keep({ blocks: [], returned: [], followUps }, []);

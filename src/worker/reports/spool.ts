@@ -294,7 +294,7 @@ function recordsIn(bytes: Uint8Array): { records: unknown[]; end: number } {
   let end = 0;
   while (end + 8 <= buffer.length) {
     const next = end + 8 + buffer.readUInt32BE(end);
-    // A crash can leave zeros at the end of a file. They would pass for an empty record, whose CRC is 0.
+    // A crash can leave zeros at the end of a file. They would be mistaken for an empty record, whose CRC is 0.
     if (next > buffer.length || next === end + 8) break;
     const body = buffer.subarray(end + 8, next);
     if (crc32(body) !== buffer.readUInt32BE(end + 4)) break;

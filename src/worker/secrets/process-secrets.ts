@@ -11,7 +11,9 @@ import { secretCharsMin, secretsIn } from "./secret-variables.ts";
 
 /** About fifty times as long as it takes to read one variable. */
 const budgetMsPerVariable = 0.2;
-/** How far a burst may overdraw the budget. Errors have more, so that much output does not use up their share. */
+/**
+ * How far a burst may exceed the budget. Errors get a larger allowance, so that heavy output cannot use up their share.
+ */
 const overdraftMs = { output: 500, error: 1_000 };
 const valuesRereadMs = 1_000;
 const secretsMax = 1_000;
@@ -23,7 +25,7 @@ let readAt = -Infinity;
 let spentUntil = 0;
 let report: ((secrets: readonly Secret[]) => void) | undefined;
 
-/** Without `use`, it returns the mask of the last reading. */
+/** Without `use`, this returns the current mask and does not reread the environment. */
 export function processMask(use?: keyof typeof overdraftMs): SecretMask {
   if (use && spentUntil - performance.now() < overdraftMs[use]) readSecrets();
   return mask;
@@ -54,7 +56,7 @@ export function readSecrets(env: NodeJS.ProcessEnv = process.env): void {
   spentUntil = Math.max(spentUntil, readAt) + Object.keys(variables).length * budgetMsPerVariable;
   const current = secretsIn(variables);
   if (current.every(([, value]) => known.has(value))) return;
-  // Setting them again makes them the newest, so that only former secrets are forgotten.
+  // Reinserting the current secrets makes them the newest entries, so that only former secrets are evicted.
   for (const [, value] of current) known.delete(value);
   dropOldest(known, secretsMax);
   for (const [name, value] of current) known.set(value, name);
@@ -68,7 +70,7 @@ export function reportSecrets(send: (message: SlotSecrets) => void): void {
   readSecrets();
 }
 
-/** It replaces the previous message. */
+/** Each of these messages replaces the previous one. */
 export interface SlotSecrets {
   readonly kind: "secrets";
   readonly secrets: readonly Secret[];

@@ -47,7 +47,7 @@ export class SecretMask {
     return found.map(([name]) => name);
   }
 
-  /** Returns what may be shown now, and the end of the bytes if a secret may begin with it. */
+  /** Returns the bytes that may be shown now, and holds back a suffix that may be the beginning of a secret. */
   split(bytes: Uint8Array, isLast: boolean): { shown: Uint8Array; held?: Uint8Array } {
     const forms = this.#byteForms;
     if (forms.length === 0) return { shown: bytes };

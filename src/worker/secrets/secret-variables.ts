@@ -1,5 +1,5 @@
 // Decides which values of environment variables are secrets (Y7). Masking an ordinary value would garble logs and
-// change what a replayed `catch` reads, so settings that only have such a name are left out.
+// change what a replayed `catch` reads, so ordinary settings are excluded even if their names suggest a secret.
 
 import { orElse } from "../../lib/untrusted.ts";
 import { isSecretName } from "../../values/redact.ts";

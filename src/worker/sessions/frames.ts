@@ -49,7 +49,7 @@ export function encodeFrame(frame: Frame<WorkerMessage>): Uint8Array {
   return Buffer.from(encoder.encodeSharedRef(frame));
 }
 
-/** `arrivalOf` returns the time for `expandRun`. */
+/** `arrivalOf` returns the frame's arrival time, which `expandRun` needs. */
 export function decodeFrame(
   bytes: Uint8Array,
   arrivalOf?: (ack: number) => number | undefined,
@@ -79,7 +79,7 @@ function expand(run: MasterRun, arrivedWall: number | undefined): MasterMessage 
   }
 }
 
-/** Nearly every message repeats the kinds of the one before. Their jobs then share one object. */
+/** Nearly every message repeats the job kinds of the previous one. With this cache, their jobs share one object. */
 const parsedKinds = new Map<string, JobKind>();
 const kindCharsMax = 4 * 1024 * 1024;
 let kindChars = 0;

@@ -1,4 +1,5 @@
-// The worker's side of a session's rest (W19). The master decides when a rest begins and ends.
+// The worker's side of a session's rest, an idle mode in which it only responds to the master's frames (W19). The
+// master decides when a rest begins and ends.
 
 import type { MasterMessage } from "../../protocol/messages.ts";
 

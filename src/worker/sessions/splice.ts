@@ -14,7 +14,7 @@ export type Count = (bytes: number) => void;
 const newline = 10;
 const utf8 = new TextDecoder();
 
-/** Resolves a line with the results that came with its order. It stays as it is if they do not suffice. */
+/** Resolves a line with the results that came with its order. Returns it unchanged if they are not sufficient. */
 export function withResults(line: Uint8Array, results: KnownResults): Uint8Array {
   try {
     const reference = referenceIn(line);
@@ -29,7 +29,7 @@ export function withResults(line: Uint8Array, results: KnownResults): Uint8Array
     const input = spliced(reference.value, parts, inputCount(limits.partBytesMax));
     return Buffer.concat([input, Uint8Array.of(newline)]);
   } catch {
-    // The usual way ends the attempt, and says what is wrong with the line.
+    // The regular path then ends the attempt, and reports what is wrong with the line.
     return line;
   }
 }

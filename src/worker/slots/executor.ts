@@ -40,7 +40,7 @@ export interface SlotAttempt {
   readonly batch?: GivenBatch | undefined;
 }
 
-/** Only the head is given, dropped, cancelled or abandoned, which then holds for all. Each attempt has its own outcome. */
+/** The slot's methods receive only the head, and then apply to the entire batch. Each attempt has its own outcome. */
 export interface GivenBatch {
   readonly order: BatchOrder;
   readonly head: SlotAttempt;

@@ -19,7 +19,7 @@ import { SlotGang } from "../../slots/gang/gang.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
-/** A replica's ways to stored files and to the masters. */
+/** A replica's access to stored files and to the masters. */
 export interface ReplicaAccess {
   readonly files: SlotFiles;
   readonly skein: SlotSkein["skein"];
@@ -47,7 +47,7 @@ export class CallContext {
   /** All calls share the replica's connection. */
   readonly skein: SlotSkein["skein"];
   readonly #files: SlotFiles;
-  /** Most calls never look at their signal, so it is made late. */
+  /** Created lazily, because most calls never read their signal. */
   #controller: AbortController | undefined;
   #gang: SlotGang | undefined;
 
@@ -83,7 +83,7 @@ export class CallContext {
     return (this.#controller ??= new AbortController()).signal;
   }
 
-  /** An error goes to the caller, and nothing runs the call again for it. */
+  /** An error is returned to the caller, and the call is never retried because of it. */
   get isLastAttempt(): boolean {
     return true;
   }
@@ -101,12 +101,12 @@ export class CallContext {
     return async () => undefined;
   }
 
-  /** Nor can a later attempt read a step, so it just runs. */
+  /** No later attempt could read a recorded step, so the step's function is simply called. */
   get step(): (name: string, act: () => unknown) => Promise<unknown> {
     return async (_name, act) => act();
   }
 
-  /** A gateway may send a call again, and nothing shows that it is the same call. */
+  /** Unavailable, because a gateway may resend a call, and nothing identifies it as the same call. */
   get stepKey(): (name: string) => never {
     return () => {
       throw new SkeinError(
@@ -119,7 +119,7 @@ export class CallContext {
     };
   }
 
-  /** Limits apply to jobs, so a call has been charged nothing that it could correct. */
+  /** Limits apply only to jobs, so a call has no cost to correct. */
   get setCost(): (limit: unknown, cost: unknown) => void {
     return (limit, cost) => void correctionOf(limit, cost);
   }

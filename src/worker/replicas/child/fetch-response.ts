@@ -21,7 +21,8 @@ export async function sendResponse(res: ServerResponse, returned: unknown): Prom
   }
   res.writeHead(status, statusText, headers);
   if (!stream) return void res.end(body);
-  // Node keeps the head until the first piece, which may be an hour away. `flushHeaders` would write it as UTF-8.
+  // Node buffers the headers until the first chunk, which may be an hour away. `flushHeaders` would write them as
+  // UTF-8.
   setImmediate(() => res.writableEnded || res.destroyed || res.write("", "latin1"));
   await sendNodeResponse(res, new FastResponse(stream));
 }
@@ -31,7 +32,7 @@ function isResponse(value: unknown): value is AnyResponse {
   return typeof status === "number" && typeof headers?.get === "function";
 }
 
-/** Sending empties a response of srvx, and the next caller would get a 200 in place of a 403. */
+/** Sending consumes an srvx response, so without a copy the next caller could get a 200 instead of a 403. */
 async function copyOf(response: AnyResponse): Promise<FastResponse> {
   // The method is internal to srvx. Its public ways of copying turn a short body into a stream, without a length.
   const { _withHeaders: copy } = response as Partial<FastResponse>;
@@ -42,7 +43,7 @@ async function copyOf(response: AnyResponse): Promise<FastResponse> {
   return new FastResponse(streamOf(whole) ?? (whole as ArrayBuffer | null), init);
 }
 
-/** Returns undefined for a body that is there as a whole. */
+/** Returns undefined for a body that is already fully in memory. */
 function streamOf(body: unknown): ReadableStream | undefined {
   if (body instanceof ReadableStream) return body;
   const { getReader, pipe } = (body ?? {}) as Partial<ReadableStream & Readable>;
@@ -59,7 +60,9 @@ function streamOf(body: unknown): ReadableStream | undefined {
   });
 }
 
-/** Other classes join the cookies when they are iterated. `raw` is node-fetch's way to get them apart. */
+/**
+ * Other classes join the cookies when their headers are iterated. `raw` is node-fetch's way to read them separately.
+ */
 function fieldsOf(response: AnyResponse): [string, string][] {
   const headers: Partial<Headers> & { raw?(): Record<string, string[]> } = response.headers;
   const cookies = headers.getSetCookie?.() ?? headers.raw?.()["set-cookie"];

@@ -141,7 +141,7 @@ export class FunctionCalls {
       const text = task[codecMark]?.encode(result) ?? serialise(result);
       sendJson(response, 200, "application/json", text);
     } catch (error) {
-      // After an abort, the error is the task's way to stop, and nobody waits for it.
+      // After an abort, throwing is how the task stops, and no caller is waiting for the error.
       if (!context.isAborted) throw failure(task.name, error);
     } finally {
       clearTimeout(timer);

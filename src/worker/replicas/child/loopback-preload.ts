@@ -2,8 +2,8 @@
 // gateway (V12). Only `$PORT` is redirected, because no other machine has a use for it.
 //
 // The script is CommonJS, and is written for each replica, because a command may run any version of Node. It wraps
-// `_listen2`, which Node keeps for wrappers: it gets the resolved address, and `listen` stays synchronous. Whatever
-// escapes it is found by the worker (../processes.ts).
+// `_listen2`, which Node keeps for wrappers: it gets the resolved address, and `listen` stays synchronous. The worker
+// detects any listener that bypasses the script (../processes.ts).
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -13,7 +13,7 @@ import { cell, cellBytes } from "../../slots/common/rows.ts";
 import type { FromReplica, ReplicaOrder, ToReplica } from "../wire.ts";
 
 export class ReplicaHost {
-  /** What the order to stop does. It must lead to `exit`, or else the worker kills the slot. */
+  /** The handler for the order to stop. It must lead to `exit`, or else the worker kills the slot. */
   onStop: () => void = () => this.exit();
   readonly #pipe = new Socket({ fd: 3, readable: true, writable: true });
   readonly #cells = new Int32Array(new SharedArrayBuffer(cellBytes));
@@ -42,7 +42,7 @@ export class ReplicaHost {
     if (this.#pipe.writable) this.#pipe.write(encodeSlotFrame([message]));
   }
 
-  /** Only the first call starts it. */
+  /** Starts the watchdog thread. Later calls do nothing. */
   startWatchdog(file: string): void {
     if (this.#hasWatchdog) return;
     this.#hasWatchdog = true;

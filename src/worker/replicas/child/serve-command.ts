@@ -96,7 +96,7 @@ function errorOf(exitCode: number | null, signal: string | null) {
 
 function stopAll(group: number, before: ReadonlySet<string>, done: () => void): void {
   terminateAll(group, cookie, before);
-  // On Linux a group may consist of zombies that nobody collects.
+  // On Linux, a group may consist only of zombies that no process reaps.
   const isGone = () => (isLinux ? processesOf(cookie, before).length === 0 : !hasGroup(group));
   const poll = () => void (isGone() ? done() : setTimeout(poll, pollMs));
   setTimeout(poll, 1);

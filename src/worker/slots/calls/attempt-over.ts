@@ -1,4 +1,4 @@
-// Keeps the calls that an attempt has not awaited from ending its process.
+// Keeps an attempt's unawaited calls from crashing its process with an unhandled rejection.
 
 import { handledIf } from "../../../lib/handled.ts";
 import { isInstance } from "../../../lib/untrusted.ts";

@@ -1,7 +1,8 @@
 // Gives each enqueue of a try the key that it had in the earlier tries, and that no other enqueue has (I24).
 //
-// A key is derived from what the job is and from its rank among equal ones. It never depends on a position, because a
-// retry may see a shorter list. Jobs are stored under these keys, so their derivation must not change in later versions.
+// A key is derived from the job's content and from its rank among identical jobs. It never depends on a position,
+// because a retry may see a shorter list. Jobs are stored under these keys, so their derivation must not change in
+// later versions.
 
 import { hash } from "node:crypto";
 import { fitsStack } from "../../../text/exact-json.ts";
@@ -41,7 +42,7 @@ function withoutErrors(_key: string, value: unknown): unknown {
   return Object(value).$skein === "Error" ? { $skein: "Error" } : value;
 }
 
-/** Counts equal things from 0. */
+/** Numbers the occurrences of each identity, starting at 0. */
 export class Ranks {
   readonly #counts = new Map<number, number>();
 
@@ -80,7 +81,7 @@ export class CallKeys {
   /** Returns the keys for the jobs of one call. */
   take(jobs: readonly JobToEnqueue[], digests: readonly string[]): readonly string[] {
     if (this.#unused.size > 0) {
-      // The error of an enqueue advises to repeat it with its id.
+      // The error of a failed enqueue advises the caller to repeat the enqueue with its id.
       for (const { id, ...job } of jobs)
         if (id !== undefined) this.#claim(this.digestOf(identityOf(job)), id);
     }

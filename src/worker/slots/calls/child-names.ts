@@ -52,7 +52,7 @@ export async function submitAs<Result>(
   }
 }
 
-/** `after` is left out, because a child is rightly created again when the child before it has run again. */
+/** `after` is omitted, because it is correct to create a child again when the child before it has run again. */
 function identifying(options: unknown): object {
   const { queue, environment, needs, gang, cache, labels, tenant, delay, key } = Object(options);
   const otherNeeds = { ...needs, memory: undefined };

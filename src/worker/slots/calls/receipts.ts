@@ -1,9 +1,9 @@
 // Keeps the answers to a task's enqueues among its step records, so that a repeat needs no request (I24). The derived
 // id of a job is not enough, because it is freed when that job expires, is deleted, or loses the id to `reuseId`.
 //
-// - Receipts travel with the requests of the steps. Only an attempt that fails or halts sends one for them alone.
+// - Receipts are piggybacked on step requests. Only an attempt that fails or halts sends a separate request for them.
 // - A step that has finished is not repeated, so its receipts are never recorded.
-// - A receipt that is lost in a crash, or exceeds the limit, leaves its job with the protection of the id.
+// - If a receipt is lost in a crash or exceeds the limit, only the job's id protects against a duplicate.
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { limits } from "../../../protocol/limits.ts";
@@ -14,7 +14,7 @@ import type { StepAnswer, StepPort, StepRequest } from "../../steps/step-port.ts
 const keyChars = 16;
 /** The attempt's outcome waits for its last receipts, so they do not wait out an outage. */
 const flushMs = 2_000;
-/** Stands for the step of the receipts that count only once the function has continued past them. */
+/** The placeholder step name for receipts that count only once the function has continued past them. */
 const provisional = "..";
 
 export class Receipts {
@@ -26,7 +26,7 @@ export class Receipts {
   #bytes = 0;
   #reading: Promise<StepAnswer> | undefined;
   #read: Promise<void> | undefined;
-  /** The leader takes one request with records at a time, and knows a repeat by its number. */
+  /** The leader accepts one request with records at a time, and recognizes a duplicate by its number. */
   #requests = 0;
   #writing: Promise<unknown> | undefined;
   #flushing: Promise<unknown> | undefined;
@@ -124,7 +124,7 @@ export class Receipts {
   }
 }
 
-/** A manual retry would move a longer value out of its record. */
+/** Splits the lines into values that fit inline, because a manual retry would move a longer value out of its record. */
 function asksOf(lines: readonly string[]): StepAsk[] {
   const values: string[][] = [];
   let room = 0;

@@ -1,7 +1,7 @@
 // The jobs that an attempt has cancelled or deleted.
 //
-// A task may replace its jobs by cancelling them and enqueuing new ones. Its retry then cancels the jobs of the first try,
-// and would leave none at all if it took those for the answers to its enqueues.
+// A task may replace its jobs by cancelling them and enqueuing new ones. Its retry then cancels the jobs of the first
+// try. If the retry's enqueues were deduplicated against those cancelled jobs, no job would be left at all.
 
 import { type Enqueued, producerPaths } from "./slot-sdk.ts";
 
@@ -15,7 +15,7 @@ const removingPaths: readonly string[] = [producerPaths.cancelJobs, producerPath
 export class Removals {
   /** A running job does not show that it is being cancelled. */
   readonly #jobs = new Set<string>();
-  /** Otherwise a receipt may name a job that is gone. */
+  /** If this is false, a receipt may refer to a job that has been removed. */
   isEmpty = true;
 
   /** Whether the enqueue has found the job of an earlier try, and this attempt or an earlier one has cancelled it. */

@@ -1,6 +1,6 @@
-// Tells the leader which job's code makes a call, so that the jobs and schedules of that call inherit its tenant (I30).
+// Adds the calling job to a request, so that the jobs and schedules which the request creates inherit its tenant (I30).
 //
-// This happens after a call has got its key, because the key of a task's call must be the same as before jobs inherited.
+// This happens after the call's key is derived, because that key must stay the same as in releases without inheritance.
 
 import { jobSender, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { checkList } from "../../../options/checker/plain-json.ts";

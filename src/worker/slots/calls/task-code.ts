@@ -1,5 +1,5 @@
-// Tells the code of a task from an app's timers, servers, listeners and `wrap`, which also run during an attempt.
-// A retry does not repeat those, so their enqueues must not be taken for repeats.
+// Distinguishes the code of a task from an app's timers, servers, listeners and `wrap`, which also run during an
+// attempt. A retry does not repeat those, so their enqueues must not be deduplicated as repeats.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 

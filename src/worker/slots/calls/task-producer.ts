@@ -2,7 +2,8 @@
 //
 // - A job without an id gets its key as the id, and one with `reuseId` gets it as the call key. The leader then
 //   recognizes a repeat as it does a resend, also after a crash, and at no cost to the first try.
-// - The key is also the job's seed, by which the leader tells a repeat from a conflicting call with the same id (I26).
+// - The key is also the job's seed, by which the leader distinguishes a repeat from a conflicting call with the same id
+//   (I26).
 // - An enqueue that has a receipt is not sent again.
 // - Between a workflow's steps, an enqueue is part of the history. A change to a job has a receipt there too, because a
 //   replay that repeated only the cancel before an enqueue would cancel the new job.
@@ -241,7 +242,8 @@ export class TaskProducer {
   /** The key also seeds the job's step keys, so that it has the same ones if a restore has lost it (Q13). */
   #withKey({ job, key: first, replaced }: Member): JobToEnqueue {
     const key = replaced ? digestOf(`${first}+${replaced.length}`) : first;
-    // A job that replaces a deleted one has the same key, but must not lose its effects to that one.
+    // A job that replaces a deleted one has the same key. It needs a new seed, or its effects would be deduplicated
+    // against those of the deleted job.
     const seed = this.#removals.isEmpty ? key : `${key}.${randomUUID()}`;
     return {
       ...job,
@@ -257,13 +259,16 @@ export class TaskProducer {
     return this.#attempt.receipts.read().catch(() => {});
   }
 
-  /** Takes the leader's answer. Returns true if it names a job that this attempt has cancelled to enqueue it again. */
+  /**
+   * Processes the leader's answer. Returns true if it refers to a job that this attempt has cancelled in order to
+   * enqueue it again.
+   */
   #isReplaced(step: string, member: Member, given: Answer | Error | undefined): boolean {
     if (!given || given instanceof Error) return false;
     const { tenantFrom, ...found } = given;
     const { job, replaced } = member;
     const isOwn = job.id === undefined && !found.skipped;
-    // Under another key, a job whose id cannot be taken over gets its conflict.
+    // A job whose id cannot be reused would only get a conflict if it were resent under another key.
     if (
       (!found.skipped || job.reuseId) &&
       this.#removals.covers(found) &&
@@ -338,7 +343,7 @@ export class TaskProducer {
 }
 
 /**
- * For a repeat whose earlier tries had no seed, so that the leader takes their jobs for those of another call. A master
+ * For a repeat whose earlier tries had no seed, so that the leader would attribute their jobs to another call. A master
  * of 0.11.0 rejects `keepFirst`, but reports no conflict either.
  */
 function keepingFirst(send: Send): Send {
@@ -349,7 +354,10 @@ function keepingFirst(send: Send): Send {
     });
 }
 
-/** Nothing else tells which input an enqueue is for. The error is final, because a retry would repeat the call. */
+/**
+ * Only an explicit id shows which input of a batch an enqueue belongs to. The error is final, because a retry would
+ * repeat the call.
+ */
 function unnamedInBatch(): SkeinError {
   const message =
     "A job or a message of a batch needs an id, or it would be created again when its input joins another batch.";

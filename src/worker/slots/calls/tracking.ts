@@ -1,4 +1,5 @@
-// Tells the steps about the promises of Skein's own calls, after which a workflow may continue (Q10).
+// Registers the promises of Skein's own calls with the step engine, so that a workflow may continue after awaiting them
+// (Q10).
 
 import { isProxy } from "node:util/types";
 import { handledIf } from "../../../lib/handled.ts";

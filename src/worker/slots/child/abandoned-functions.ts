@@ -1,6 +1,7 @@
-// Watches the functions that provisional suspensions have abandoned, and tells the worker what became of each (Q11).
-// One that makes a late call says so itself. Any other is idle once it has been quiet for a minute. A process that
-// is about to exit cannot wait for that, so it asks the garbage collector: what nothing refers to can never run again.
+// Watches the functions that provisional suspensions have abandoned, and reports the fate of each to the worker (Q11).
+// A function that makes a late call is reported at that call. Any other counts as idle once it has been quiet for a
+// minute. A process that is about to exit cannot wait that long, so it runs the garbage collector: an unreachable
+// function can never run again.
 //
 // Nothing here keeps a function in memory. One that only awaited its wait is collected like any other garbage.
 
@@ -20,8 +21,9 @@ const witnesses = new WeakMap<object, object>();
 const justAborted = new Set<AbandonedFunction>();
 
 /**
- * Takes an unhandled rejection for that of a read which a suspension has just aborted, if there is such a suspension.
- * Only the time can tell, because libraries such as axios reject with an error that does not refer to the signal's reason.
+ * Attributes an unhandled rejection to a read that a suspension has just aborted, if there is such a suspension. Timing
+ * is the only evidence, because libraries such as axios reject with an error that does not refer to the signal's
+ * reason.
  */
 export function takeForAbortedRead(error: unknown): boolean {
   if (justAborted.size === 0) return false;
@@ -59,9 +61,9 @@ export class AbandonedFunction {
   }
 
   acted(name = ""): void {
-    // A listener of the signal only cleans up.
+    // A call from an abort listener is only clean-up, and does not count as late.
     if (this.late !== undefined || this.#isAborting) return;
-    // The `catch` of a read that the signal has ended makes a call that no replay should wait for.
+    // A call from the `catch` of an aborted read is reported without a name, because no replay should wait for it.
     this.late = justAborted.has(this) ? "" : name;
     this.onLate?.();
   }
@@ -70,7 +72,7 @@ export class AbandonedFunction {
 export class AbandonedFunctions {
   readonly #send: (message: SlotFollowUps) => void;
   readonly #clock: Clock;
-  /** Each with the tick at which it is idle, oldest first. */
+  /** Maps each function to the tick at which it counts as idle, oldest first. */
   readonly #watched = new Map<AbandonedFunction, number>();
   /** The time is counted in ticks, because another task may block the event loop, and with it the function's read. */
   #ticks = 0;
@@ -93,7 +95,7 @@ export class AbandonedFunctions {
     this.#tickSoon();
   }
 
-  /** Confirms what can be confirmed now. The worker takes all others for unconfirmed. */
+  /** Confirms the functions that are provably idle now. The worker treats all others as unconfirmed. */
   settle(): void {
     if (this.#watched.size > 0) collectGarbage();
     this.confirmCollected();

@@ -1,16 +1,17 @@
 // Stops an app as a process manager stops a server (U9). First the signal of `setup` is aborted, and then the app gets
 // SIGTERM. The worker kills the process if that takes longer than the grace period.
 //
-// Only a promise says when a listener has finished. After any other listener, the process runs until the app exits
-// or its event loop is empty.
+// Only a listener that returns a promise shows when it has finished. After any other listener, the process runs until
+// the app exits or its event loop is empty.
 
 import { slotEnd } from "./process-scope.ts";
 
 const signals = ["SIGTERM", "SIGINT"] as const;
 
 /**
- * Keeps signals from the app for as long as `onSignal` listens to SIGTERM, and calls only that. A service manager may signal every process of a worker at
- * once, and the app must not shut down while its attempts are still running.
+ * Withholds signals from the app for as long as `onSignal` listens to SIGTERM, and calls only `onSignal`. A service
+ * manager may signal all processes of a worker together, and the app must not shut down while its attempts are still
+ * running.
  */
 export function withholdSignals(onSignal: () => void): void {
   const emit = process.emit.bind(process) as (...event: unknown[]) => boolean; // it has an overload per event

@@ -17,7 +17,7 @@ import { checkList } from "../../../options/checker/plain-json.ts";
 
 interface ProducerHost extends AttemptHost {
   readonly isInSetup: boolean;
-  /** The suspended attempt that has left behind the code that is being executed. */
+  /** The suspended attempt whose abandoned code is being executed. */
   readonly halted?: RunnerAttempt | undefined;
 }
 

@@ -6,7 +6,7 @@
 import type { SlotGive, SlotJob } from "../common/wire.ts";
 import { attemptsIn, type RunnerAttempt } from "./slot-attempt.ts";
 
-/** What is left of one message: the attempts with the numbers `from` to `to - 1`. */
+/** The remaining attempts of one message, numbered `from` to `to - 1`. */
 interface Given {
   readonly attempts: Iterator<RunnerAttempt, void>;
   from: number;

@@ -1,4 +1,4 @@
-// Tells the leader what a batch has really cost, and when its call was sent (S19). Other tasks do that through their
+// Reports a batch's actual cost to the leader, and when its call was sent (S19). Other tasks report these through their
 // steps, which a batch does not have.
 
 import { correctionOf, taskUsesOf } from "../../../options/limit-uses.ts";

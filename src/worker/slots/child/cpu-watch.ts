@@ -11,7 +11,7 @@ import { threadsOf, treeOf } from "../common/process-tree.ts";
 import { tickMs } from "../common/process-use.ts";
 
 const pollMs = 2_000;
-/** Using this much CPU time within the window is work. It is 3% of a core. */
+/** Using this much CPU time within the window counts as work. It is 3% of a core. */
 const workMs = 180;
 const windowMs = 6_000;
 /** On a busy machine, even a polling loop is runnable at some polls. */
@@ -74,7 +74,7 @@ export function readCpu(strays: readonly number[], countsSlot: boolean): CpuRead
   return { cpuMs, isRunnable };
 }
 
-/** The positions of utime and cutime. Each is followed by its time in the kernel. */
+/** The positions of utime and cutime. Each is followed by the corresponding system time. */
 const utimeField = 11;
 const cutimeField = 13;
 

@@ -24,7 +24,7 @@ export async function whenRoom<T>(
   }
 }
 
-/** A limit on the size of files does not pass, unlike a full disk or quota. */
+/** Whether the error may be temporary. A full disk or quota is, but a file size limit is not. */
 export function mayPass(error: unknown): boolean {
   return ["ENOSPC", "EDQUOT"].includes(systemCode(error));
 }

@@ -1,5 +1,5 @@
-// Tells the worker that the inspector of this process is open, and keeps doing so from the event loop. The worker
-// takes a pause in these messages for a breakpoint (../parent/pausing-clock.ts).
+// Sends heartbeats from the event loop to the worker while this process's inspector is open. The worker interprets a
+// gap in the heartbeats as a breakpoint (../parent/pausing-clock.ts).
 
 import { syncBuiltinESMExports } from "node:module";
 import { clearInterval, setInterval } from "node:timers";
@@ -13,8 +13,9 @@ export interface InspectorHeartbeats extends Disposable {
 }
 
 /**
- * This changes nothing in the process. An idle one is woken only once, to find an inspector that was open from its
- * start. One that SIGUSR1 opens later is found with the next attempt, unless the process is at a breakpoint by then.
+ * This has no side effects on the process. An idle process is woken only once, to detect an inspector that was open
+ * from the start. An inspector that SIGUSR1 opens later is detected at the next attempt, unless the process is at a
+ * breakpoint by then.
  */
 export function heartbeatWhileInspected(
   outbox: Pick<SlotOutbox, "send">,

@@ -28,7 +28,9 @@ export function checkReturn(host: AttemptHost, attempt: RunnerAttempt): Error | 
   return error;
 }
 
-/** Call this when an attempt succeeds. Its timeout has then limited nothing, which only a warning can show. */
+/**
+ * Call this when an attempt succeeds. If it ran past its timeout, only a warning shows that the timeout had no effect.
+ */
 export function warnIfLate(host: AttemptHost, attempt: RunnerAttempt): void {
   const { abort } = attempt;
   if (!abort || !timeoutCodes.includes(abort.code)) return;

@@ -11,7 +11,7 @@ import { limits } from "../../../protocol/limits.ts";
 
 /** Garbage is collected again when the process has grown by this share of the limit. */
 const growthShare = 1 / 8;
-/** The limit applies to resident memory. This share of it is left for pages that hold nothing that is kept. */
+/** The limit applies to resident memory. This share of it is reserved for pages that hold no live data. */
 const spareShare = 1 / 16;
 
 /** The process's resident bytes, and the bytes still in use after a collection. */
@@ -47,7 +47,8 @@ export class MemoryHeadroom {
     const resident = this.#memory.resident();
     const left = this.#limit - resident;
     const usual = this.#limit * growthShare;
-    // Near the limit, the usual step would pass it before the next poll. Beyond it, it is only the heap's limit.
+    // Near the limit, the usual step would exceed it before the next check. A process that is already above the limit
+    // has only a heap limit, so the usual step applies.
     const step = left > 0 ? Math.min(usual, left / 4) : usual;
     this.#collectAt = Math.max(this.#line, resident + step);
     return kept > this.#line;

@@ -23,7 +23,7 @@ import {
 
 type Method = (...values: unknown[]) => unknown;
 
-/** Without these in the slot's mark, an old bundle takes the slot for an even older one, and refuses steps and files. */
+/** Without these flags in the slot's mark, an old bundle assumes an even older slot, and refuses steps and files. */
 export const oldSlotFlags = { codecs: true, aliases: true, stepOptions: true };
 
 /** The same for a context, where there is no slot's mark. */

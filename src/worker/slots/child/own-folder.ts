@@ -1,5 +1,5 @@
-// A slot is started in its own folder, unless it is an app's. User code may change directory later, so the path is
-// read at once.
+// A slot starts in its own folder, unless it runs an app. User code may change the directory later, so the path is read
+// at import time.
 
 import { folderEnvName } from "../common/app-launch.ts";
 

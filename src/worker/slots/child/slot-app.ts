@@ -58,7 +58,7 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
 
 /**
  * The process that describes the module cannot enqueue, because the cluster learns of the app's tasks only from that
- * description. Its enqueues succeed without effect, and the worker loads the module again once it has registered.
+ * description. Its enqueues succeed without effect, and the worker loads the module again after registering.
  */
 function dryRunCalls(token: string | undefined, onEnqueue: () => void): NamedCalls {
   const skip = ({ id = "" }: { readonly id?: string | undefined } = {}) => {

@@ -28,7 +28,7 @@ export interface BatchPorts {
 
 interface Parsed extends RunnerMember {
   readonly value?: unknown;
-  /** Why the function does not get this input. */
+  /** The reason why this input is not passed to the function. */
   readonly fault?: string;
 }
 
@@ -86,7 +86,7 @@ export async function runBatch(
   if (host.endsUnstarted(head)) return;
   const valid = all.filter(({ fault }) => fault === undefined);
   const names = valid.map(({ jobId, task }) => `${jobId}/${task}`);
-  // One key never stands for two different lists of inputs, whatever has removed one of them.
+  // One key must never identify two different lists of inputs, whatever the reason that an input was removed.
   batch.key = stepKey({ seed: batch.seed, task: 0 }, names.join());
   for (const { attempt, value } of valid) {
     if (attempt) attempt.startedAt = head.startedAt;
@@ -137,7 +137,7 @@ async function call(
   { valid, ports }: { readonly valid: readonly Parsed[]; readonly ports: BatchPorts },
 ): Promise<{ outcomes: PromiseSettledResult<unknown>[] } | { error: unknown }> {
   const { task } = ready;
-  // A `wrap` must see a wrong count as the failure that it is.
+  // The count is checked inside `run`, so that a `wrap` sees a wrong number of outcomes as a failure.
   const run = async (inputs: unknown, ctx: unknown) =>
     outcomesOf(task.name, await task.run?.(inputs, ctx), valid.length);
   try {
@@ -202,7 +202,7 @@ function fail(
   host.end(attempt, code, errorJson({ ...mark, ...error }));
 }
 
-/** Its task has ended already. */
+/** Ends an attempt whose task has already ended. */
 function discard(host: AttemptHost, attempt: RunnerAttempt, code: number): void {
   const { name, text } = endReason(code);
   host.end(attempt, code, errorJson({ name, message: text }));

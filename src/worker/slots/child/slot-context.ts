@@ -293,7 +293,7 @@ export class SlotTaskContext {
     return beginSteps(context.#runner, attempt, context.#definition, handle, context.#bursts);
   }
 
-  /** What a suspended attempt has left behind must not act in the name of the next one. */
+  /** Code that a suspended attempt left running must not act on behalf of the next attempt. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
     if (!isLeftBehind(this.#runner, attempt))
@@ -332,7 +332,7 @@ makeAssignable(SlotTaskContext.prototype);
 checkMethods(SlotTaskContext.prototype, attemptSignatures, "ctx.");
 Object.defineProperties(SlotTaskContext.prototype, removedMembers("ctx"));
 
-/** For the fields of a `SlotJob` that only a command lacks. */
+/** Asserts a field of a `SlotJob` that is absent only for commands. */
 function known<T>(value: T | undefined): T {
   if (value === undefined)
     throw new Error("The worker has sent a function's job without its details.");

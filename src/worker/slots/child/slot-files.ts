@@ -1,6 +1,6 @@
-// A slot's side of stored files: it asks the worker, and gives `StoredFile`, `ctx.put` and `ctx.kept` their
-// answers. A question belongs to the attempt that runs when it is asked, so a file that `setup` returned
-// works in every later attempt.
+// A slot's side of stored files: it sends the requests of `StoredFile`, `ctx.put` and `ctx.kept` to the worker. A
+// request belongs to the attempt that is running when it is made, so a file that `setup` returned works in every later
+// attempt.
 
 import { Unanswered } from "../calls/attempt-over.ts";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
@@ -36,7 +36,7 @@ export interface FilesHost {
   readonly running: AskingAttempt | undefined;
   isRunning(attempt: AskingAttempt): boolean;
   readonly isInSetup: boolean;
-  /** The suspended attempt that has left behind the code that is being executed. */
+  /** The suspended attempt whose abandoned code is being executed. */
   readonly halted?: AskingAttempt | undefined;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
@@ -135,7 +135,7 @@ export class SlotFiles implements FileAccess, Asker {
   ): Promise<Answers[Q["kind"]]> {
     return new Promise((resolve, reject) => {
       if (!by || !this.#host.isRunning(by)) {
-        // It gets no answer, so that it cannot make the slot retire.
+        // Code of a halted attempt gets no response, so that it cannot make the slot retire.
         const asker = by ?? this.#host.halted;
         if (asker?.steps?.isHalted) return asker.abandoned?.acted();
         const why = "stored files can be used only while a task is running. Await the call";
@@ -185,7 +185,10 @@ export class SlotFiles implements FileAccess, Asker {
     }
   }
 
-  /** A call that nobody awaited must not fetch data, or lack it, in the name of the next attempt. */
+  /**
+   * Binds requests to the current attempt, so that an unawaited call cannot fetch data, or fail to, on behalf of the
+   * next one.
+   */
   #ofThisAttempt({ outlastsAbort = false } = {}): Asker {
     const { running } = this.#host;
     return {

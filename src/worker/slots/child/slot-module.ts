@@ -1,9 +1,9 @@
 // Finds a task in the bundle of user code. The SDK's `defineTask` marks what it returns with
 // Symbol.for("skein.task"), so that a bundle with its own copy of the SDK is recognised as well.
 //
-// An exported task goes first. Others are found among the definitions that the top level has made, which is
-// how a child runs without being exported. A slot loads only one bundle, or one app, whose tasks are all exported.
-// Importing this file marks the process as a slot, so a hosted worker must not.
+// An exported task takes precedence. Others are found among the definitions that the module's top level has created,
+// which is how a child runs without being exported. A slot loads only one bundle, or one app, whose tasks are all
+// exported. Importing this file marks the process as a slot, so a hosted worker must not import it.
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -143,7 +143,7 @@ function loadedTask(name: string): TaskDefinition {
 
 const setups = new SharedSetups();
 
-/** The name of an undo finds its task. */
+/** Given the name of an undo, this returns the task that the undo belongs to. */
 export function foundByName(name: string): TaskDefinition[] {
   const own = undoneName(name) ?? name;
   const named = (tasks: readonly TaskDefinition[]) => tasks.filter((task) => task.name === own);

@@ -67,7 +67,7 @@ export class SlotOutbox {
     this.#hasPrinted = true;
     if (!rows.fits(content.length)) this.flush();
     if (!rows.fits(content.length)) {
-      // As a row it has a number, so the watchdog's copy of a later value cannot overtake it.
+      // A row has a sequence number, so the watchdog's copy of a later value cannot overtake this one.
       const row = { seq, code: printCode.emitted, micros: ++this.#printedRows, value: content };
       return this.#write([{ kind: "rows", bytes: encodeRow(row) }]);
     }

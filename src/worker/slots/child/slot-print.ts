@@ -66,7 +66,7 @@ export function captureOutput(host: Pick<AttemptHost, "running" | "within">, pri
   const mask = () => processMask("output");
   const printMasked: Print = (stream, bytes) => {
     const { running } = host;
-    // No end of an attempt would release what is held back.
+    // Outside an attempt, nothing would flush held-back bytes, so the output is masked and printed in full.
     if (!running) return print(stream, mask().split(bytes, true).shown);
     running.output ??= new MaskedOutput(mask, (...part) =>
       host.within(running, () => print(...part)),

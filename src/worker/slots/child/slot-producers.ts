@@ -15,8 +15,9 @@ import { wrappedAttempt } from "./slot-wrap.ts";
 type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
 
 /**
- * When one branch of a `Promise.all` fails an attempt, the others still enqueue what its retry enqueues too. Code that runs
- * for longer is a timer or a connection, whose ranks would grow without end.
+ * How long after its end an attempt's enqueues still get keys. When one branch of a `Promise.all` fails an attempt, the
+ * other branches still make enqueues that the retry repeats. Code that runs longer belongs to a timer or a connection,
+ * whose ranks would grow without bound.
  */
 const outlastingMs = 600_000;
 /** A master of 0.11.0 rejects a job that has a seed or a sender. */

@@ -75,7 +75,9 @@ export function endWithText(runner: AttemptHost, attempt: RunnerAttempt, text: s
   else endWithValue(runner, attempt, text, {});
 }
 
-/** The text is searched, because a task of an older program passes on files without knowing it. */
+/**
+ * The JSON is searched for files, because a task of an older program may return them without recognizing them as files.
+ */
 function endWithFiles(runner: AttemptHost, attempt: RunnerAttempt, text: string): void {
   const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
   const { resultFilesMax } = limits;
@@ -115,7 +117,9 @@ function endWithValue(
   succeed();
 }
 
-/** Half a result must not take the room that another slot waits for. */
+/**
+ * Removes the file on failure, because a partial result must not occupy disk space that another slot is waiting for.
+ */
 async function writeWhole(file: string, text: string): Promise<void> {
   await writeFile(file, text).catch(async (error: unknown) => {
     await rm(file, { force: true });

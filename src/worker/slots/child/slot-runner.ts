@@ -118,8 +118,8 @@ export class Runner implements AttemptHost {
   }
 
   /**
-   * Has the process replaced before the next attempt. A module may have cached a rejected promise, or a
-   * `setup` may have gone on without its data.
+   * Marks the process for replacement before the next attempt. A module may have cached a rejected promise, or a
+   * `setup` may have continued without its data.
    */
   spoil(): void {
     this.#isSpoiled = !this.#runsCommands;
@@ -185,7 +185,8 @@ export class Runner implements AttemptHost {
   begin(attempt: RunnerAttempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
-    // Only its processes count for a command, and none has run since the attempt's start.
+    // Only a command's child processes are measured, and none has run since the attempt's start, so it needs no new
+    // reading.
     if (!this.#runsCommands) this.#meter.read(attempt.startedAt);
   }
 
@@ -281,7 +282,7 @@ export class Runner implements AttemptHost {
     this.#betweenAt = this.#now + betweenMs;
   }
 
-  /** Lets the last job finish what it has left, and gets its outcomes out of this process. */
+  /** Lets the previous job's pending callbacks run, and gets its outcomes out of this process. */
   #handOver(job: string): void {
     this.#admitted = job;
     this.outbox.save();

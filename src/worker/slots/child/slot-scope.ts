@@ -1,5 +1,6 @@
 // What the code of a slot needs from the environment in which it runs. A slot's own process has one scope
-// (process-scope.ts). An application's process has one for each hosted worker, and nothing else in it is Skein's.
+// (process-scope.ts). An application's process has one for each hosted worker, and Skein owns nothing else in that
+// process.
 
 import { getEventListeners } from "node:events";
 import { asError } from "../../../lib/as-error.ts";
@@ -46,7 +47,7 @@ export interface TaskDefinition {
   readonly kind?: string;
   readonly name: string;
   readonly input?: InputSchema;
-  /** For a job, the submit has read it. Only a replica, an undo and the limits read it here. */
+  /** A job's policy was already read at submit time. Only a replica, an undo and the limits read it here. */
   readonly policy?: {
     readonly timeouts?: { readonly run?: number | string };
     readonly environment?: unknown;

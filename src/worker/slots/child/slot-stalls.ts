@@ -23,16 +23,16 @@ interface Wait {
   readonly since: number;
   isNoticed: boolean;
   cause: string | undefined;
-  /** This lasts through later outages, because the call has still found no room. */
+  /** This stays set through later outages, because the call has still not been admitted. */
   awaitsRoom?: boolean;
 }
 
 const callText = "a call to the cluster is waiting";
 
-/** A wait without an error counts as more than a slow response after this long. */
+/** After this long, a wait counts as more than a slow response, even without an error. */
 const overdueMs = 1_000;
 
-/** The noticed waits of all attempts of this process that record steps. */
+/** The reported waits for recording a step, across all attempts of this process. */
 const recording = new Set<Wait>();
 
 /** Whether some attempt of this process cannot record its steps. */
@@ -93,7 +93,8 @@ export class AttemptStalls {
     for (const wait of changed) {
       wait.cause = cause;
       wait.awaitsRoom ||= awaitsRoom && wait.what === callText;
-      // The jobs that would make room may need this attempt's permit, which would be idle until the notice.
+      // Report the stall immediately: the jobs that would make room may need this attempt's permit, which stays held
+      // until then.
       if (wait.awaitsRoom) wait.isNoticed = true;
     }
     if (changed.some(({ isNoticed }) => isNoticed)) this.#notify();

@@ -4,7 +4,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 export type Wrap = (ctx: unknown, next: () => Promise<void>) => unknown;
 
-/** A wrapper continues after a suspension, and the function must not. They share one `ctx`, so only this tells them apart. */
+/**
+ * A wrapper continues after a suspension, and the function must not. They share one `ctx`, so only this context
+ * distinguishes them.
+ */
 const wrapped = new AsyncLocalStorage<object | undefined>();
 
 export function asWrapOf<T>(attempt: object, act: () => T): T {

@@ -1,7 +1,7 @@
 // Measures the CPU time and peak memory of the attempts that have a slot alone for 100 ms.
 //
-// - Nobody knows at its start that an attempt will be long. So short attempts share one reading of the counters,
-//   and a long one may be charged for the few milliseconds before it.
+// - It is unknown at the start whether an attempt will be long. So short attempts share one reading of the counters,
+//   and a long attempt may be charged for the few milliseconds before it.
 // - A function's peak is reset only when it was reported. So a `setup` counts even if its own attempt was short.
 // - The kernel forgets the peak of a process that exits, so the watchdog thread samples commands and children.
 
@@ -19,7 +19,7 @@ const readingMs = 20;
 /** The main thread's part. */
 export class UseMeter {
   runsCommands = false;
-  /** An attempt that starts from then on needs a new reading. */
+  /** An attempt that starts after this time needs a new reading. */
   staleAt = 0;
   readonly #cells: Int32Array;
   #cpuMs: number | undefined;
@@ -108,7 +108,7 @@ export class PeakSampler {
     const kiB = (await this.#meter.sample(this.#processesOf(root))) / 1_024;
     const before = Atomics.load(this.#cells, cell.peakKiB);
     Atomics.store(this.#cells, cell.peakKiB, Math.min(2 ** 31 - 1, Math.max(before, kiB)));
-    // Memory that grows evenly until the exit is then missed by a twentieth at most.
+    // With this interval, the peak of memory that grows steadily until the exit is underestimated by at most 5%.
     const usualMs = Math.min(sampleMs.most, Math.max(sampleMs.least, (ageMs - this.#firstMs) / 20));
     this.#dueMs = ageMs + Math.max(usualMs, (performance.now() - startedAt) * (1 + restFactor));
     this.#isSampling = false;

@@ -13,7 +13,7 @@ export interface DirectoryPorts {
   readonly onLost: (reason: string) => void;
 }
 
-/** Wraps `process.chdir`, because in a shared slot only the moment of the call tells who has made it. */
+/** Wraps `process.chdir`, because in a shared slot the calling attempt can be identified only during the call. */
 export function confineChdir({ caller, onLost }: DirectoryPorts): void {
   const chdir = process.chdir.bind(process);
   const away = new Set<RunnerAttempt>();

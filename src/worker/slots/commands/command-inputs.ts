@@ -38,7 +38,7 @@ const repeatBytesMax = 64 * 1_024 * 1_024;
 interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
   /** Shares its disk space with the other repeats of the file. */
   readonly isLinked?: boolean;
-  /** Puts the file in order with the job's other files. */
+  /** Sets the file's mtime, so that it keeps its order relative to the job's other files. */
   readonly dating?: MtimeOfAge;
 }
 
@@ -187,7 +187,7 @@ async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Prom
 async function writeCopy(files: SlotFiles, file: FileRef, path: string): Promise<void> {
   const whole = { file, from: 0, to: file.size };
   if (file.size <= limits.blobBytesAbove) {
-    // A refusal is repeated below.
+    // If this request is refused, the request below fails in the same way and reports the error.
     const bytes = await files.ask({ kind: "bytes", ...whole }).catch(() => undefined);
     if (bytes) return writeFileSync(path, bytes, { flag: "wx", mode: 0o600 });
   }

@@ -1,8 +1,9 @@
 // Waits for the processes that a command leaves behind when it exits (K15).
 //
-// A shell waits neither for `work &` nor for a process substitution, as in `sort > >(gzip > out.gz)`, and nothing tells
-// such work from a server that never ends. So all of them get the same time. Only a daemon does not count, because
-// Gradle and ssh leave one behind unasked. It has left the command's session, and has none of its outputs open.
+// A shell waits neither for `work &` nor for a process substitution, as in `sort > >(gzip > out.gz)`, and such work
+// cannot be distinguished from a server that never exits. So all leftover processes get the same time. Only daemons are
+// ignored, because Gradle and ssh start one implicitly. A daemon has left the command's session, and has none of its
+// outputs open.
 
 import { existsSync, readdirSync, readlinkSync, realpathSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";

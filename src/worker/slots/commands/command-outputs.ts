@@ -92,7 +92,7 @@ export function outputsOf(root: string, entries: readonly FoundEntry[]): Outputs
 /** A worker that is not root could not read an entry with a mode such as 000, although it owns it. */
 export function makeReadable(path: string, found: Stats): void {
   const needed = found.isDirectory() ? 0o500 : 0o400;
-  // A file with a second name is not the command's alone.
+  // A file with another hard link does not belong to the command alone.
   const isOwn = found.isDirectory() || (found.isFile() && found.nlink === 1);
   if (isOwn && found.uid === process.getuid?.() && (found.mode & needed) !== needed)
     chmodSync(path, found.mode | needed);
@@ -137,7 +137,7 @@ export function handOver(outputs: readonly Output[], seq: number): Output[] {
   return outputs.map((output, i) => ({ ...output, file: pathOf(i) }));
 }
 
-/** The store must own its files. So a file with a second name or another owner is copied. */
+/** The store must own its files, so a file with another hard link or another owner is copied. */
 function move(from: string, to: string): void {
   const { nlink, uid } = lstatSync(from);
   try {

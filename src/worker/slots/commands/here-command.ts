@@ -14,7 +14,10 @@ type HereCommand =
 const remedy =
   "Submit it again, for workers that run as you and share your home directory (--require). For other workers, use --cwd . with --env instead of --here";
 
-/** Returns the command without the reference, which would let it read the variables again later, or why it cannot run. */
+/**
+ * Returns the command, or why it cannot run. The reference to the saved variables is removed, so that the command
+ * cannot reread them later.
+ */
 export function hereCommand(code: Command, here: NonNullable<SlotJob["here"]>): HereCommand {
   const { [savedVariablesName]: reference = "", ...env } = code.env;
   const saved = here.saved ?? readVariables(reference);

@@ -43,7 +43,7 @@ export class ProcessCensus {
     return this.#before;
   }
 
-  /** Returns true if none of the processes that have started since `leader` is its own, and false if in doubt. */
+  /** Returns true if no process started since `leader` belongs to its command, and false if that is uncertain. */
   rulesOutLeftovers(leader: number, isOwn: (pid: string) => boolean): boolean {
     if (this.#probe(leader, isOwn)) return true;
     // A leftover may be slow to die, and must not be blamed on the next command.

@@ -327,7 +327,10 @@ class CommandRun {
     });
   }
 
-  /** A command may trap a service manager's signal and exit with any code, so only the slot's own signal tells. */
+  /**
+   * A command may trap a service manager's signal and exit with any code, so only the slot's own signal reveals the
+   * interruption.
+   */
   #awaitSlotSignal(exitCode: number | null, done: () => void): void {
     const isShort = performance.now() - this.#attempt.startedAt < shortRunMs;
     const isQuickSuccess = exitCode === 0 && isShort && !this.#isBuild;

@@ -77,7 +77,10 @@ function statesIn(root: string, placed: Pick<AttemptMirrors, "listingOf">): Map<
   return states;
 }
 
-/** A command can restore a file's mtime, but not its ctime. Other slots change that of a shared file by linking to it. */
+/**
+ * A command can restore a file's mtime, but not its ctime. However, other slots change a shared file's ctime by linking
+ * to it.
+ */
 function stateOf(stats: Stats): string {
   if (stats.isDirectory()) return "directory";
   const { ino, mode, size, mtimeMs, nlink, ctimeMs } = stats;

@@ -29,7 +29,7 @@ export async function outcomesOf(
   });
 }
 
-/** `Promise.allSettled` wraps an error, which must not pass for a result. */
+/** `Promise.allSettled` wraps an error in an object, which must not be mistaken for a result. */
 function errorIn(outcome: unknown): unknown {
   const isWrapped = fieldOf(outcome, "status") === "rejected";
   return [outcome, isWrapped && fieldOf(outcome, "reason")].find(isError);

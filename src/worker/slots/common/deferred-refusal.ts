@@ -1,6 +1,6 @@
-// Below feature level 12 no task can be parked, and a master of 0.11.0 would take the end `parked` for a failure. So a
-// refused attempt is reported as one of the ends that such a master retries without using an attempt (Q33). The agent
-// does that, or the slot if its worker still runs 0.11.0.
+// Below feature level 12 no task can be parked, and a master of 0.11.0 would treat the end reason `parked` as a
+// failure. So a refused attempt is reported with an end reason that such a master retries without using an attempt
+// (Q33). The agent makes this substitution, or the slot does if its worker still runs 0.11.0.
 
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
@@ -23,7 +23,7 @@ export function deferredRefusal(
     hint: `${hint} ${note}`.trim(),
     fields: { code: fields?.["code"], ...(mayDefer && { afterMs: limits.refusalDelayMs }) },
   };
-  // A quoted hash would pass for the missing input, and the task would fail because no such payload exists.
+  // A quoted hash would be mistaken for the missing input, and the task would fail because no such payload exists.
   const json = JSON.stringify(error).replaceAll(/"([\da-f]{63})[\da-f]"/g, '"$1…"');
   return [(mayDefer ? endReasons.retryLater : endReasons.noInput).code, json];
 }

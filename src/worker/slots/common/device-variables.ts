@@ -8,7 +8,7 @@ import type { DeviceLease } from "../executor.ts";
 const cudaName = "CUDA_VISIBLE_DEVICES";
 const hipName = "HIP_VISIBLE_DEVICES";
 
-/** Without a lease the variables are empty, because CUDA takes a missing one for all GPUs. */
+/** Without a lease the variables are set to empty strings, because CUDA treats an unset variable as all GPUs. */
 export function deviceVariables(offered: Devices = {}, lease?: DeviceLease): Labels {
   const none = Object.keys(offered).map((kind) => [kind, []] as const);
   const kinds = [...none, ...Object.entries(lease?.names ?? {})];
@@ -19,7 +19,7 @@ export function deviceVariables(offered: Devices = {}, lease?: DeviceLease): Lab
 }
 
 /**
- * AMD's HIP prefers its own variable to CUDA's, and takes an empty one for all GPUs. It numbers only the GPUs in
+ * AMD's HIP prefers its own variable to CUDA's, and treats an empty value as all GPUs. It numbers only the GPUs in
  * ROCR_VISIBLE_DEVICES, so names that come from that list are translated to their positions in it.
  */
 function gpuVariables(offered: readonly string[], visible: readonly string[]): Labels {

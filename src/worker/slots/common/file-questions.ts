@@ -19,7 +19,7 @@ export interface Questions {
     readonly mode?: number | undefined;
     readonly until: "attempt" | "slot";
   };
-  /** Stores a file that lies directly in the slot's folder. The worker takes the file away. */
+  /** Stores a file that is directly in the slot's folder. The worker moves the file out of that folder. */
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
   readonly pass: object;
@@ -28,8 +28,8 @@ export interface Questions {
   /** Keeps the result out of the cache. Nobody waits for the answer. */
   readonly uncacheable: { readonly why: UnstoredReason };
   /**
-   * With `bytes`, the disk has no room for them, and the answer comes after a pause. With `stall`, nobody waits for
-   * the answer.
+   * With `bytes`, the slot waits for that much disk space, and the response comes after a pause. With `stall`, this is
+   * a notification, and the slot does not wait for the response.
    */
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
   /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */

@@ -45,7 +45,10 @@ export function fullCpus(amounts: Readonly<Record<string, number>>): number {
   return Math.max(1, Math.floor((amounts["cpu"] ?? 0) / 1_000));
 }
 
-/** A task token beside one of these would go to another cluster, or the user's token to this one. */
+/**
+ * Whether the variables name a cluster. Adding a task token could then send it to another cluster, or send the user's
+ * token to this one.
+ */
 export function namesCluster(env: object): boolean {
   return "SKEIN_URL" in env || "SKEIN_TOKEN" in env;
 }

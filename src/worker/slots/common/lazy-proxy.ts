@@ -1,5 +1,5 @@
-// Makes an object that stands for another one, whose code is not loaded yet. `ctx.skein` must be there at
-// once, while the SDK behind it takes longer to load than most tasks take to run.
+// Creates a proxy for an object whose code is not loaded yet. `ctx.skein` must be available immediately, but the SDK
+// behind it takes longer to load than most tasks take to run.
 
 import { delegating } from "../../../lib/delegating.ts";
 import { capture } from "../../../values/capture.ts";

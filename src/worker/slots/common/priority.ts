@@ -1,4 +1,4 @@
-// Lowers the priority of tasks, so that calls to replicas go first (V11). Only root could raise it again.
+// Lowers the CPU priority of tasks, so that calls to replicas take precedence (V11). Only root could raise it again.
 //
 // Linux keeps a nice value for each thread. With autogroups it also shares the processor evenly between
 // sessions, whatever their threads' values are, and each slot and each command has a session of its own.

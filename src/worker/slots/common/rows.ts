@@ -52,7 +52,10 @@ export function claim(cells: Int32Array, seq: number): number {
   return 0;
 }
 
-/** A row with one of these codes is printed output or an emitted value. In place of a run time, it has its number from 1. */
+/**
+ * A row with one of these codes is printed output or an emitted value. Its run time field holds a sequence number,
+ * starting at 1.
+ */
 export const printCode = { emitted: 253, stdout: 254, stderr: 255 } as const;
 
 /** The file for unsent rows. It is emptied when it has reached about this size. */
@@ -229,7 +232,7 @@ export class RowBuffer {
     this.count = 0;
   }
 
-  /** Short ASCII, the usual result, is faster by hand than through Buffer. */
+  /** For short ASCII, which is the usual result, a loop is faster than Buffer's native write. */
   #write(value: string | Uint8Array, start: number): number {
     const bytes = this.#bytes;
     if (typeof value !== "string") {

@@ -9,8 +9,9 @@ export function shortFolder(cookie: string): string {
 }
 
 /**
- * Returns a short path that leads to a location in a slot's folder, so the files stay on the worker's disk. The
- * link is not its last part, which `find` and `rm -r` would not follow. If /tmp cannot be used, the path stays long.
+ * Returns a short path that leads to a location in a slot's folder, so the files stay on the worker's disk. The symlink
+ * is not the last component of the path, where `find` and `rm -r` would not follow it. If /tmp cannot be used, the long
+ * path is returned.
  */
 export function shortPathTo(path: string): string {
   const [, slot, cookie, rest] = /^(.*\/\d+-([0-9a-f]{16}))\/(.*)$/s.exec(path) ?? [];

@@ -3,7 +3,7 @@
 
 import { tokenPrefix } from "../../../protocol/access/token.ts";
 
-/** A chunk that ends with this much of the secret is taken to be cut in the middle of the task token. */
+/** If a chunk ends with this many characters of the secret, the task token is assumed to continue in the next chunk. */
 const certainChars = 4;
 const star = 42;
 

@@ -46,9 +46,15 @@ export interface SlotJob {
   readonly traceparent?: string | undefined;
   /** The worker answers questions about files. Every supported release says so. */
   readonly answers?: true;
-  /** Those of the job's environment. The process does not start with them, or they would reach its sandbox's programs. */
+  /**
+   * The variables of the job's environment. The process does not start with them, because they would reach the
+   * sandbox's programs.
+   */
   readonly variables?: Labels;
-  /** Set for a command of --here, and then `code.argv` is void. The worker reads the variables for a slot in a sandbox. */
+  /**
+   * Set for a command of --here, in which case `code.argv` is ignored. The worker reads the variables for a slot in a
+   * sandbox.
+   */
   readonly here?: {
     readonly argv: readonly string[];
     readonly saved?: ReturnType<typeof readVariables>;
@@ -57,7 +63,7 @@ export interface SlotJob {
   readonly recordsFiles?: true;
   /** The full CPUs that a command reserves. */
   readonly cpus?: number;
-  /** It holds for all jobs of a slot, or for none. */
+  /** The value is the same for all jobs of a slot. */
   readonly isCached?: boolean | undefined;
   /** Whether a hook made the job. Like `attemptsMax` and the fields below, it comes with a function's `GivenJob`. */
   readonly isHook?: boolean | undefined;
@@ -374,11 +380,11 @@ export interface SlotFollowUps {
   readonly kind: "followUps";
   readonly idle: readonly number[];
   readonly late: readonly (readonly [seq: number, name: string])[];
-  /** The slot watches no other one any longer. */
+  /** The slot is no longer watching any other abandoned function. */
   readonly isLast?: true;
 }
 
-/** What only a shared slot says. */
+/** The messages that only a shared slot sends. */
 export type SharedNews =
   | { readonly kind: "pong" }
   /** The module or the `setup` of the task with this name has begun to run, or has ended. */

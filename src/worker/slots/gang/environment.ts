@@ -31,7 +31,7 @@ export function gangEnvironment(round: SlotRound, { job, task, attempt }: Member
     MASTER_ADDR: hosts[0],
     MASTER_PORT: round.port,
     TORCHELASTIC_RESTART_COUNT: attempt - 1,
-    // Rounds that were nobody's fault do not count as attempts, so there may have been more.
+    // Rounds that failed through no member's fault do not use an attempt, so the restarts may exceed `attemptsMax`.
     TORCHELASTIC_MAX_RESTARTS: Math.max(attempt, round.attemptsMax ?? 1) - 1,
     // No agent of torchrun listens at MASTER_PORT, so rank 0 must.
     TORCHELASTIC_USE_AGENT_STORE: "False",

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 
 export const frameKind = {
   message: 1,
-  /** The sender's task has taken messages that cost `number` bytes, so as many more may come. */
+  /** The sender's task has consumed messages that cost `number` bytes, so the peer may send that many more. */
   credit: 2,
   /** The sender has reached one step of a barrier. */
   barrier: 3,

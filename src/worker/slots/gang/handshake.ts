@@ -25,7 +25,7 @@ export function roundKey(secret: string, job: string, attempt: number): Buffer {
   return createHmac("sha256", secret).update(`gang ${job} ${attempt}`).digest();
 }
 
-/** The key takes the place of a certificate. A listener that shows a certificate instead is refused. */
+/** Uses TLS with a pre-shared key. A listener that presents a certificate instead is refused. */
 export function encryptAsCaller(socket: Socket, key: Buffer): Socket {
   return connect({
     socket,
@@ -40,13 +40,13 @@ export function encryptAsListener(socket: Socket, key: Buffer): Socket {
   return new TLSSocket(socket, options);
 }
 
-/** It trusts no authority. A key that is shared in advance needs a cipher suite with SHA-256. */
+/** The context trusts no certificate authority. A pre-shared key needs a cipher suite with SHA-256. */
 function secureContext(): SecureContext {
   const ciphers = "TLS_AES_128_GCM_SHA256";
   return (context ??= createSecureContext({ minVersion: "TLSv1.3", ciphers, ca: [] }));
 }
 
-/** Whether a new connection is plain, and may be so. It reads nothing. */
+/** Whether a new connection is plaintext, and is allowed to be. It consumes no bytes. */
 export async function isPlain(socket: Socket): Promise<boolean> {
   const first = await read(socket, 1);
   socket.unshift(first);

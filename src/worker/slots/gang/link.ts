@@ -1,6 +1,7 @@
-// Everything between this member and one other rank, over one connection that may come later.
+// The communication between this member and one other rank, over one connection that may be opened later.
 //
-// - The connection is always read, so barriers and credit pass messages that nobody has taken yet.
+// - The connection is always read, so barrier and credit frames are not blocked by messages that the task has not
+//   received.
 // - Credit bounds the memory. A message may start while less than `gangUnreadBytesMax` is unread at the other
 //   end. So one message of any size gets through, even if both ranks send before they receive.
 // - A link ends with a frame in one direction and the close of both. A plain close could reset the connection,
@@ -223,7 +224,7 @@ export class Link {
       case frameKind.barrier:
         return this.#barriers.put(true);
       case frameKind.stalled:
-        // Credit may have crossed this frame.
+        // Credit may have been in flight when the other rank sent this frame.
         this.#isOtherStalled = this.#receivedBytes >= windowBytes;
         return this.#watchStall();
       case frameKind.end:
@@ -243,8 +244,8 @@ export class Link {
   }
 
   /**
-   * The error comes late on purpose. If the other rank has failed, the leader cancels this one meanwhile, and
-   * people see only the failure that began it.
+   * The error is delayed on purpose. If the other rank has failed, the leader cancels this one meanwhile, and users see
+   * only the original failure.
    */
   #onClose(cause: unknown): void {
     this.#isClosed = true;

@@ -1,4 +1,4 @@
-// Matches things that arrive with the calls that wait for them, both in order.
+// Matches arriving items with the calls that wait for them, both in FIFO order.
 
 export class Mailbox<Item> {
   readonly #items = new Fifo<Item>();

@@ -1,8 +1,8 @@
 // A member's links to the other ranks of its round. A link is opened when either of its two ranks first needs
 // it, so ranks that talk only to their neighbours have few connections, however large the gang is.
 //
-// - Two ranks have at most one connection. If both call at once, the call of the lower rank wins.
-// - Only the wait for a rank's port is limited. A rank that computes cannot answer, however healthy it is.
+// - Two ranks have at most one connection. If both dial simultaneously, the connection from the lower rank wins.
+// - Only the wait for a rank's port has a timeout, because even a healthy rank cannot respond while it is computing.
 
 import { once } from "node:events";
 import { connect, type Server, type Socket } from "node:net";
@@ -36,7 +36,7 @@ export class Mesh implements GangNetwork {
   readonly #links = new Map<number, Link>();
   /** The connections that belong to no link yet, and their timeouts. */
   readonly #opening = new Map<Socket, CancelTimer>();
-  /** The ranks with which a call of this rank is in its handshake. */
+  /** The ranks with which an outgoing connection is in its handshake. */
   readonly #greeting = new Set<number>();
   #barriers: Promise<void> = Promise.resolve();
   /** A barrier has been passed, so every rank has opened its port. */

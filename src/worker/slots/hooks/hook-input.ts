@@ -1,4 +1,4 @@
-// Fetches the real input of a hook's job. What the job was given only names an occurrence (C9).
+// Fetches the real input of a hook's job. The job's stored input only identifies an occurrence (C9).
 
 import { parseForView } from "../../../values/decode.ts";
 import { JsonText, stringifyExact } from "../../../text/exact-json.ts";

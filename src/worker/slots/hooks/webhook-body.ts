@@ -39,7 +39,9 @@ function lineOf(event: HookEvent): string {
   return `Job ${shortId(id)} of ${quoted(task)} ${how}${error ? `: ${quoted(error.message)}` : "."}`;
 }
 
-/** Marks that mention people or make links, even inside a code span of some services, and their harmless twins. */
+/**
+ * Characters that create mentions or links, even inside a code span of some services, and their harmless lookalikes.
+ */
 const twins: Readonly<Record<string, string>> = {
   "`": "'",
   "<": "‹",
@@ -49,7 +51,10 @@ const twins: Readonly<Record<string, string>> = {
   "://": ":\u200b//",
 };
 
-/** An error's message may hold a customer's words. As one line of code, it has no markup in any chat service. */
+/**
+ * An error's message may contain a customer's text. Formatted as one line of code, it has no markup in any chat
+ * service.
+ */
 function quoted(text: string): string {
   const line = visibleText(withoutColours(text).slice(0, limits.webhookTextMax));
   return `\`${line.replaceAll(/[`<>@&]|:\/\//g, (mark) => twins[mark] ?? "") || " "}\``;

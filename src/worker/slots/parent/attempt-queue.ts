@@ -21,7 +21,7 @@ export interface Verdict {
   readonly graceMs: number;
   /** Whether it also overrides a late success. A timeout or a cancel does not, because the slot has judged that success (K14). */
   readonly overSuccess: boolean;
-  /** For `no_input`: the file that could not be had. */
+  /** For `no_input`: the file that could not be fetched. */
   readonly hash?: string;
   /** For an uncaught error in a shared slot or an overdue step: that error, with its stack. */
   readonly error?: TaskError;
@@ -42,8 +42,9 @@ export const bystander: Verdict = {
 };
 
 /**
- * A slot reports no success of code that could see the abort (K14), so a late success is finished work. But a parent
- * that starts over and a gang's member may have caught the error that ended them before the abort arrived.
+ * A slot never reports a success for code that could see the abort (K14), so a late success is finished work. The
+ * exceptions are a parent that starts over and a gang's member, which may have caught the error that ended them before
+ * the abort arrived.
  */
 export function cancelVerdict(code: number, graceMs: number): Verdict {
   const overSuccess = code === endReasons.startsOver.code || code === endReasons.roundOver.code;
@@ -63,7 +64,7 @@ export interface SentAttempt {
   named?: NamedFiles | undefined;
   /** The most that the memory watch saw. Unlike the slot, it sees orphans, and it outlives a kill. */
   watchedBytes?: number;
-  /** It has its task token, so it may be waiting for the cluster without having said so yet. */
+  /** The attempt has its task token, so it may be waiting for the cluster without having reported a stall yet. */
   hasTaskToken?: boolean;
   verdict: Verdict | undefined;
   /** The attempt's processes got a termination signal from outside the worker. */
@@ -143,8 +144,8 @@ export class AttemptQueue {
   }
 
   /**
-   * The attempts to send now, or none if the process has enough. With `isOneJob`, the process never has
-   * attempts of two jobs. Neither has it while a task runs for the first time, which shows how that task prints.
+   * Returns the attempts to send now, or none if the process has enough. With `isOneJob`, the process never has
+   * attempts of two jobs. The same applies during a task's first run, which shows how that task prints its output.
    */
   next(isOneJob = false): readonly SentAttempt[] {
     const window = this.#window();

@@ -124,7 +124,7 @@ export class AttemptTimers {
 
   ended(entry: SentAttempt): void {
     if (this.#extensions?.entry === entry) {
-      // The outcome may have crossed the notice of the deadline.
+      // The outcome may have been in flight when the notice of the deadline was sent.
       entry.verdict ??= this.#extensions.verdict;
       this.#extensions = undefined;
     }

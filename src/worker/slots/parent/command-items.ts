@@ -85,7 +85,7 @@ async function storeAll(
   // The lane need not wait for a small upload. But if its next command kills the worker, this attempt is charged (W9),
   // which must not happen to a task twice.
   if (large.length === 0 && entry.given.attempt === 1) context.wishes.onCopying?.();
-  // One group gathers while the one before it is sent.
+  // The next group is collected while the previous one is being sent.
   await storeSome(small, { ...context.wishes, isOneOfMany: true }, 2 * limits.smallPayloadsMax);
   await storeSome(large, context.wishes);
 }

@@ -1,7 +1,7 @@
 // Answers one slot's questions about stored files, and holds the files for as long as the slot may use them.
 //
-// An input that cannot be had ends the attempt with a verdict (B10). So it does not matter whether the task's
-// code catches the error, throws another one, or returns a result without the data.
+// An input that cannot be fetched ends the attempt with a verdict (B10). So it does not matter whether the task's code
+// catches the error, throws another one, or returns a result without the data.
 
 import { rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -104,7 +104,7 @@ export class FileAnswers {
   /** Signs the task tokens of attempts that will probably ask for them, which saves a round trip before the first step. */
   taskTokensAhead(sent: readonly SentAttempt[]): Answers["pass"][] | undefined {
     const passes = this.#support.openedTaskTokens?.();
-    // The question is also what keeps a result out of the cache.
+    // A cached job must request its token, because that request is what keeps its result out of the cache.
     const willAsk = ({ job }: SentAttempt) => this.#passUsers.has(job.task) && !job.cache;
     if (!passes || !sent.every(willAsk)) return undefined;
     return sent.map((entry) => {
@@ -239,7 +239,9 @@ export class FileAnswers {
     return put;
   }
 
-  /** A task that takes most of the disk is what fills it. If it waited, nothing would ever make room. */
+  /**
+   * Waits for disk space, unless the task itself occupies most of the disk, in which case waiting would never free any.
+   */
   async #wait(
     entry: SentAttempt,
     held: AttemptFileState,
@@ -329,7 +331,7 @@ function verdictOf({ job }: SentAttempt, error: unknown): Verdict | undefined {
     : { ...verdict, code: endReasons.payloadGone.code };
 }
 
-/** A task can write to the pipe too, so it can claim only what it could throw. */
+/** A task can write to the pipe too, so only the end reasons that it could cause by throwing are accepted. */
 function overdueVerdict({ job }: SentAttempt, { code, error }: Questions["overdue"]): Verdict {
   const reason = code === endReasons.finalError.code ? endReasons.finalError : endReasons.error;
   const { stepRetry } = error;

@@ -1,5 +1,6 @@
 // The provisional suspensions of one slot, seen from the worker. Each gets one follow-up, even if the process dies
-// (Q11). The slot names them by its own numbers, so a task cannot speak for another's attempts.
+// (Q11). The slot identifies them by its own sequence numbers, so a task cannot forge follow-ups for the attempts of
+// another slot.
 
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { suspensionIn } from "../../../protocol/apps/suspension.ts";
@@ -43,7 +44,7 @@ export class FollowUps {
     if (isLast) this.giveUp();
   }
 
-  /** Call this when the process can say no more. */
+  /** Call this when the process can send no more messages. */
   giveUp(): void {
     this.#failed.clear();
     this.#give([...this.#owed.keys()].flatMap((seq) => this.#take(seq, "unconfirmed")));

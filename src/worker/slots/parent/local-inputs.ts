@@ -22,7 +22,10 @@ import { inputsFolder, removeFiles } from "./slot-folder.ts";
 
 const idleFileMs = 60_000;
 const idleFolderMs = 600_000;
-/** File times move in ticks. So that a write shows, a file is backdated, and a folder waits for a tick. */
+/**
+ * File timestamps advance in ticks. To make a write detectable, a file is backdated, and for a folder the worker waits
+ * one tick.
+ */
 const tickMs = 11;
 const idleMax = 64;
 /** Unused inputs may take this share of the disk's free room. */
@@ -51,7 +54,7 @@ interface Entry {
   readonly file: FileRef;
   readonly folder: string;
   readonly path: string;
-  /** The making or the comparison that is under way. It resolves with whether the input can be used. */
+  /** The creation or comparison in progress. It resolves with whether the input can be used. */
   pending: Promise<boolean> | undefined;
   state: string;
   trustedUntil: number;
@@ -196,7 +199,7 @@ export class LocalInputs {
     return false;
   }
 
-  /** It does not yield, because the attempt's outcome depends on it. */
+  /** This is synchronous, because the attempt's outcome depends on the result. */
   #hasChanged(entry: Entry, isCommand: boolean): boolean {
     // A command gets a copy of a smaller input (../commands/mirror-input.ts).
     if (this.#o.isSandboxed || (isCommand && entry.file.size <= ownBytesMax)) return false;
@@ -277,7 +280,7 @@ export function inputKey(file: FileRef): string {
   return `${file.hash} ${file.encoding} ${file.mode} ${localName(file)}`;
 }
 
-/** Programs go by a file's extension, so a name that is too long keeps its end. */
+/** Programs rely on a file's extension, so a name that is too long is truncated at the front. */
 function localName({ name }: FileRef): string {
   const given = posix.basename(name);
   if (given === ".") return "file";

@@ -38,8 +38,9 @@ export class LoopWatch {
   }
 
   /**
-   * Call this when an attempt ends, which makes the next ping needless. It is no answer to a ping, because the watchdog
-   * may have sent the outcome. Other messages prove nothing: a busy loop can print or report progress forever.
+   * Call this when an attempt ends, which makes the next ping unnecessary. It does not count as a response to a ping,
+   * because the watchdog may have sent the outcome. Other messages prove nothing: a busy loop can print or report
+   * progress forever.
    */
   attemptEnded(): void {
     this.#hasEnded = true;

@@ -1,8 +1,8 @@
-// Decides when the worker's container is about to run out of memory, and which slot must go (W18). Otherwise the
-// kernel may kill the entire container, with the worker and all its tasks.
+// Decides when the worker's container is about to run out of memory, and which slot to kill (W18). Otherwise the kernel
+// may kill the entire container, with the worker and all its tasks.
 //
-// A missed kill only restarts the tasks (W17), so in doubt, no slot goes. The largest task may be a healthy one beside
-// one that is still growing, so in doubt, it is not blamed either.
+// A missed kill only restarts the tasks (W17), so in an unclear case no slot is killed. Likewise, the largest task is
+// not blamed in an unclear case, because it may be healthy while another task is still growing.
 
 import type { ContainerMemory } from "../../../lib/capacity.ts";
 
@@ -11,11 +11,11 @@ const marginShare = 0.1;
 const marginBytesMax = 256 * mib;
 /** In this part of the margin, even slow growth is too much, because the kernel needs memory too. */
 const floorShare = 0.25;
-/** Use that keeps growing for this many more readings must still fit. */
+/** Memory use must still fit if it keeps growing at its current rate for this many more readings. */
 const readingsAhead = 10;
 /** About the fastest that a process can fill memory. */
 const bytesPerMs = 2 * mib;
-/** If everything else in the container uses less than this share, it has left a task all the room that it could expect. */
+/** If everything else in the container uses less than this share, the task had all the memory that it could expect. */
 const othersShare = 0.25;
 const pollMs = { least: 50, most: 500 };
 
@@ -46,7 +46,7 @@ export function slotToEnd<Slot extends SlotMemory>(
   const margin = marginOf(now);
   // Other programs may be under the same limit.
   if (now.leftBytes >= margin || ownBytes * 2 < now.usedBytes) return undefined;
-  // Many small tasks are too much only together, so none of them is at fault.
+  // Many small tasks exceed the limit only in total, so none of them is at fault.
   const large = slots.filter(({ bytes, reservedBytes }) => bytes > Math.max(margin, reservedBytes));
   return large.toSorted((a, b) => b.bytes - a.bytes)[0];
 }

@@ -28,7 +28,7 @@ export interface WatchedSlot {
   readonly limitMiB: number | undefined;
   /** What a slot without a limit has reserved. */
   readonly reservedMiB?: number | undefined;
-  /** Without this, it is blamed whenever it is killed for the container's memory. */
+  /** Unless this is set, the slot's task is blamed whenever it is killed to free the container's memory. */
   readonly mayBeEvicted?: boolean;
   isIdle?(): boolean;
   slot(): { readonly pid: number | undefined; readonly cookie: string };
@@ -196,7 +196,8 @@ export class MemoryWatch {
     if (now?.kills !== before.kills) return false;
     const largest = slotToEnd(slots, ownBytes, now);
     if (!largest) return false;
-    // What it has grown since its measurement is in the reading, and must not count as another task's.
+    // The slot's growth since its measurement is included in the container's reading, and must not be attributed to
+    // other tasks.
     const bytes = Math.max(largest.bytes, await memoryOf(largest.pids));
     if (!this.#stillRuns(largest.watched, largest.group)) return false;
     const [usedMiB, limitMiB] = [Math.ceil(bytes / mib), Math.floor(now.limitBytes / mib)];

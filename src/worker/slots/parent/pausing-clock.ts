@@ -4,7 +4,7 @@
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { inspectorHeartbeatMs } from "../common/wire.ts";
 
-/** This is below `limits.blockedMs`, so a paused slot keeps its place instead of getting a successor. */
+/** This is below `limits.blockedMs`, so a slot at a breakpoint is not treated as blocked and replaced. */
 const silenceMs = 2 * inspectorHeartbeatMs;
 
 export class PausingClock implements Clock {

@@ -179,7 +179,7 @@ export class ProcessLink implements SlotLink {
     this.#retireSoon(`task ${job.id}/${task} (${job.task}) kept running after it was aborted`);
   }
 
-  /** The others need not hurry once the last attempt that ignored its signal has settled. */
+  /** Once the last attempt that ignored its signal has settled, the other attempts no longer need a short deadline. */
   settled(entry: SentAttempt): void {
     if (!this.#overdue.delete(entry) || this.#overdue.size > 0 || this.#isBroken) return;
     this.#deadline?.();
@@ -191,7 +191,7 @@ export class ProcessLink implements SlotLink {
   }
 
   #onBroken(seq: number, error: TaskError): void {
-    // Without neighbours there is no doubt, even if the error has lost its context.
+    // If the process has had only one attempt, the error must be that attempt's, even if it has lost its async context.
     const entry = this.#slot.open.get(this.#isAlone ? 1 : seq);
     const { code } = endReasons.error;
     const verdict = { code, reason: error.message, error, graceMs: 0, overSuccess: true };

@@ -42,7 +42,7 @@ export class ProcessSlot implements Slot {
   readonly #drops: SlotAttempt[][] = [];
   /** The job of the last `job` message. */
   #job: JobDescriptor;
-  /** Raw output does not say whose it is. A slot that has printed any gets one job at a time. */
+  /** Raw output cannot be attributed to a job, so a slot that has printed any gets one job at a time. */
   #printsRaw = false;
   #code: SlotCode | undefined;
   /** Only a slot for commands has this. A function asks for its task token when it needs one. */

@@ -58,13 +58,13 @@ function bubblewrap(hidden: readonly string[]): string[] {
     // A slot outlasts a signal to its whole service, so bubblewrap must too. Node restores both signals.
     ...["/bin/sh", "-c", 'trap "" TERM INT; exec "$@"', "sh"],
     ...["bwrap", "--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "--die-with-parent"],
-    // With its capabilities, a task that runs as root could unmount the covers.
+    // With its capabilities, a task that runs as root could unmount the mounts that hide Skein's files.
     ...["--cap-drop", "ALL"],
     ...realPaths(hidden).flatMap(cover),
   ];
 }
 
-/** The longest path comes first, so that the cover of a directory also hides the names inside it. */
+/** The longest path comes first, so that the mount over a directory also hides the names inside it. */
 function realPaths(paths: readonly string[]): string[] {
   const real = paths.flatMap((path) => {
     try {
@@ -79,7 +79,7 @@ function realPaths(paths: readonly string[]): string[] {
   return [...new Set(real)].toSorted((a, b) => b.length - a.length);
 }
 
-/** A token may also come from a pipe, which needs no cover. */
+/** Returns the arguments that hide a path. A token may also come from a pipe, which need not be hidden. */
 function cover(path: string): string[] {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found?.isDirectory()) return ["--tmpfs", path];

@@ -42,7 +42,10 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   #lastSeq = 0;
   /** A batch counts once. */
   #givenCount = 0;
-  /** The attempts up to the first were reported as started. Those up to the second are next, if they still run. */
+  /**
+   * Attempts up to `done` have been reported as started. Those up to `next` are reported next, if they are still
+   * running.
+   */
   #noticed: [done: number, next: number] = [0, 0];
   #isTaking = true;
 
@@ -354,7 +357,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     if (!this.#timeouts.isPreparing) this.#sayTaking();
   }
 
-  /** A timeout says nothing about an attempt while a neighbour may be what blocks it (H4). */
+  /** A timeout is not the attempt's fault while another attempt in the slot may be blocking the event loop (H4). */
   #excuse(entry: SentAttempt): void {
     const { verdict } = entry;
     if (!verdict || !this.link.canIsolate || !timeoutCodes.includes(verdict.code)) return;

@@ -16,7 +16,7 @@ export interface SharedTimeoutsOptions extends TimersOptions {
 
 interface PreparingAttempt {
   readonly timers: AttemptTimers;
-  /** It stands for all attempts that wait, because any of them may be cancelled. */
+  /** A placeholder for all waiting attempts, because any individual one may be cancelled. */
   readonly entry: SentAttempt;
   isLoading: boolean;
 }

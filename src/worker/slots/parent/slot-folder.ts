@@ -138,7 +138,8 @@ export function killLeftovers(dataDir: string, log: Log): number {
     const cookie = name.slice(-16);
     const record = isSlot ? readRecord(folder) : undefined;
     const isCopied = record !== undefined && isCopy(folder, record);
-    // The processes belong to the worker of the original, so the record of their devices must not lead to them either.
+    // The data directory is a copy, and the processes belong to the worker of the original. Remove their device record
+    // too, so that they are not killed through it.
     if (isCopied) rmSync(join(devicesFolder(dataDir), cookie), { force: true });
     else if (record && killRecorded({ ...record, cookie })) {
       killed++;

@@ -1,6 +1,6 @@
-// The two ends of the seam between a shared slot (shared-slot.ts) and the environment in which its attempts run. That is a
-// process of its own (process-link.ts), or the application's process around a hosted worker. Only the first can be
-// killed, so the link decides what happens when an attempt misbehaves.
+// The interfaces between a shared slot (shared-slot.ts) and the environment in which its attempts run. That environment
+// is either a dedicated process (process-link.ts), or the application's process around a hosted worker. Only the first
+// can be killed, so the link decides what happens when an attempt misbehaves.
 
 import type { SlotHandlers, SlotOutcome } from "../executor.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../common/wire.ts";
@@ -15,7 +15,10 @@ export interface SlotLink {
   readonly isRetiring: boolean;
   /** The worker has stopped reading from the slot. */
   readonly isPaused: boolean;
-  /** Whether an attempt may be retried without these neighbours, which shows who has blocked the event loop (H4). */
+  /**
+   * Whether an attempt may be retried apart from the slot's other attempts, to find which one blocked the event loop
+   * (H4).
+   */
   readonly canIsolate: boolean;
   send(message: ToSlot): void;
   /** How long an aborted attempt has to settle before `overdue` is called. */
@@ -36,7 +39,7 @@ export interface SlotLink {
   stopAfterRecording?(): void;
 }
 
-/** What a link tells or asks its slot. */
+/** The side of the slot that a link calls. */
 export interface LinkedSlot
   extends ServiceHandlers, Pick<SlotHandlers, "onReady" | "onOverdue" | "onExit"> {
   /** The attempts that have not ended, by their numbers. */
@@ -46,7 +49,7 @@ export interface LinkedSlot
   readonly onMessage: (message: FromSlot | SharedNews) => void;
   /** Ends an attempt that has not settled. `itemOf` gets the time since it was given. */
   readonly giveUp: (entry: SentAttempt, itemOf: (micros: number) => SlotOutcome) => void;
-  /** Passes on the outcomes of the calls before. */
+  /** Delivers the outcomes of the preceding calls. */
   readonly flush: () => void;
   readonly onRetiring: () => void;
   /** Call this when all attempts have ended, and no message can follow. */

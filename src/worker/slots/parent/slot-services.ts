@@ -28,7 +28,7 @@ export interface ServiceSupport
 export interface ServiceHandlers extends Omit<AnswerHandlers, "send" | "onStall" | "isApp"> {
   readonly onStalled: OnStalled;
   readonly onPrinted: (seq: number, record: LogEntry) => void;
-  /** An outcome that may have come before. */
+  /** Receives an outcome, which may be a duplicate. */
   readonly onRow: (row: Row) => void;
   readonly onCopying?: ((given: SlotAttempt) => void) | undefined;
   readonly onTransfer?: SlotHandlers["onTransfer"];

@@ -36,7 +36,7 @@ export type ForgetResults = (hashes: readonly string[]) => void;
 /** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt, or nothing if the masters gave this worker no key. */
 export type IssueTaskToken = (attempt: TaskTokenClaims) => Promise<Labels>;
 
-/** Makes passes without waiting, so that a short command does not start later for its task token. */
+/** Issues task tokens synchronously, so that signing one does not delay the start of a short command. */
 export interface TaskTokens {
   readonly url: string;
   sign(attempt: TaskTokenClaims): string;

@@ -104,7 +104,7 @@ export class UseWatch {
     const now = { at: this.#clock.now(), cpuMs: cpuMsOf(pid) ?? 0, attempts: slot.count() };
     slot.before = now;
     const [cores, bytes] = [coresBetween(before, now), await slot.peak.sample(treeOf(pid))];
-    // Attempts that came or went in between have not used the whole time.
+    // Attempts that started or ended between the readings did not run for the entire interval.
     const attempts = Math.min(now.attempts, before?.attempts ?? 0);
     if (cores === undefined || bytes === 0 || !before?.attempts) return;
     this.#keep({ key, attempts, cores, bytes, peakBytes: bytes, ranOutOfMemory: false });
@@ -148,7 +148,7 @@ function children(): number[] {
   return readProc(childrenFile).match(/\d+/g)?.map(Number) ?? [];
 }
 
-/** The time goes back when a process loses its parent, and then says nothing. */
+/** The CPU time decreases when a process is orphaned, in which case the sample is discarded. */
 function coresBetween(before: Reading | undefined, now: Reading): number | undefined {
   return before && now.cpuMs >= before.cpuMs
     ? (now.cpuMs - before.cpuMs) / (now.at - before.at)
