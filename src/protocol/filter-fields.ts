@@ -23,7 +23,7 @@ const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
 const flag = words("true", "false");
 
-/** `unfinished` is any state but the three final ones. `waiting` is shown only in JSON. */
+/** `unfinished` matches every state except the three final ones. `waiting` appears only in JSON output. */
 export const jobStateWords = [...new Set([...jobPhases, ...jobStates, "unfinished"])];
 export const taskStateWords = [...new Set([...shownTaskStates, "sleeping", ...jobPhases])].filter(
   (word) => word !== "open",
@@ -34,7 +34,7 @@ export const filterFields = {
     state: words(...jobStateWords),
     queue: text,
     task: text,
-    /** Only a named job has one. */
+    /** Only a named job has an app. */
     app: text,
     label: labels,
     by: text,
@@ -46,11 +46,11 @@ export const filterFields = {
     /** The job of the task that this one undoes. */
     undoOf: text,
     asks: flag,
-    /** A job that has ended has none. */
+    /** A job that has ended has no phase. */
     phase: words(...jobPhases),
     /** Whether the job has `retriedBy`. */
     retried: flag,
-    /** Whether a retry has taken over its work. Unlike `retried`, it covers every kind of job. */
+    /** Whether a retry has taken over the job's work. Unlike `retried`, this field covers every kind of job. */
     replaced: flag,
     unique: text,
     callerId: text,
@@ -80,7 +80,7 @@ export function stateTerm(state: string): string {
   return isTerm("state", state);
 }
 
-/** Leaves out the jobs that a retry has replaced, unless the filter says which of them it wants. */
+/** Adds a term that excludes the jobs that a retry has replaced, unless the filter already selects by that property. */
 export function unreplaced(filter = ""): string {
   return hasTerm(filter, /^!?(replaced|retried):/) ? filter : `${filter} replaced:false`.trim();
 }

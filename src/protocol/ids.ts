@@ -27,7 +27,10 @@ function nameOr(other: RegExp): RegExp {
   return new RegExp(`${namePattern.source}|${other.source}`);
 }
 
-/** Says why a value cannot be kept under this name. Most names of files are allowed, with spaces and accents. */
+/**
+ * Returns the reason if this is not a valid name for a kept value. Most file names are valid, including those with spaces
+ * and accents.
+ */
 export function dataNameProblem(name: string): string | undefined {
   if (name.length === 0 || name.length > 255) return "A name must have 1 to 255 characters.";
   if (/[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name))

@@ -154,7 +154,7 @@ export const keySourceSchema = z.strictObject({
   prefix: z.string().min(1).max(100).optional(),
 });
 
-/** Every stored spec has such a field, so a client may send its null back. */
+/** Every stored spec has these fields, so a client that resubmits a spec may send them as null. */
 const removedField = z
   .string()
   .nullable()

@@ -6,7 +6,10 @@
 
 import { z } from "zod";
 
-/** Like `z.object`, for responses only. zod assumes that it is recursive, and would not compile a request's schema. */
+/**
+ * Like `z.object`, but only for responses. zod treats a lazy shape as recursive, and so would not compile the schema of a
+ * request that uses one.
+ */
 export function lazyObject<Shape extends z.ZodRawShape>(build: () => Shape) {
   let shape: z.ZodRawShape | undefined;
   return new z.ZodObject({

@@ -35,7 +35,7 @@ export function isReferenceLine(line: Uint8Array): boolean {
  * The JSON after "@". With `stored`, the input itself is a stored payload. Otherwise `value` is the input,
  * and the worker replaces each `{"$skein": n}` in it with the results that `refs[n]` refers to.
  *
- * A master cannot see into a stored input, so `files` repeats its File tags, at least their hashes and sizes.
+ * A master does not read a stored input, so `files` repeats the input's File tags, with at least their hashes and sizes.
  */
 export type ReferenceLine =
   | {
@@ -68,14 +68,14 @@ export function filesIn(bytes: Uint8Array): readonly FileRef[] {
   return files ? [...files.values()] : noFiles;
 }
 
-/** In text that is full of them, a loop is faster than a native search for each. */
+/** Finds the next "$". In text with many of them, a loop is faster than one native search for each. */
 function nextDollar(bytes: Uint8Array, from: number): number {
   const end = Math.min(from + 32, bytes.length);
   for (let i = from; i < end; i++) if (bytes[i] === dollar) return i;
   return bytes.indexOf(dollar, end);
 }
 
-/** Returns the offset after any blanks and `text`, or -1 if something else stands there. */
+/** Returns the offset after any blanks and `text`, or -1 if the bytes there do not match. */
 function skip(bytes: Uint8Array, from: number, text: string): number {
   let i = from;
   while (isBlank(bytes[i])) i++;

@@ -37,7 +37,7 @@ export const pieceBytesMax = 256 * 1024;
 /** The largest record that a worker writes, so that a piece can always end at a record boundary. */
 export const recordBytesMax = 65 * 1024;
 const fixedBytes = 34;
-/** A rolling log drops its oldest output in steps of this share of what it keeps. */
+/** A rolling log drops its oldest output in this many steps, each an equal fraction of its retained size. */
 export const rollSteps = 8;
 export const droppedText = `earlier output was dropped: a replica's log keeps its newest ${limits.logBytesMax / 2 ** 20} MiB`;
 
@@ -84,9 +84,9 @@ export function decodePieces(body: Uint8Array, crc32: Crc32): LogPiece[] {
 
 export interface SoundPieces {
   readonly pieces: LogPiece[];
-  /** Where the last of them ends. */
+  /** The offset at which the last valid piece ends. */
   readonly length: number;
-  /** What is wrong with the bytes after that. */
+  /** Describes what is wrong with the bytes after `length`. */
   readonly fault?: string;
 }
 
@@ -121,7 +121,7 @@ export function* uncheckedPieces(body: Uint8Array): Generator<LogPiece> {
   }
 }
 
-/** Finds one job's pieces among many, and does not check them. It looks only at the heads of the others. */
+/** Finds one job's pieces without verifying their checksums. Only the headers of other jobs' pieces are read. */
 export function piecesOfJob(body: Uint8Array, job: string): LogPiece[] {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
   const found: LogPiece[] = [];
@@ -133,7 +133,7 @@ export function piecesOfJob(body: Uint8Array, job: string): LogPiece[] {
   return found;
 }
 
-/** Thirty bits for the indexes of stored pieces, which depend on this function. It also mixes in `numbers`. */
+/** A 30-bit hash of the job's id and `numbers`. The indexes of stored pieces depend on this function. */
 export function hashOfJob(job: string, ...numbers: number[]): number {
   let hash = 0;
   for (let i = 0; i < job.length; i++) hash = mix(hash, job.charCodeAt(i));
@@ -146,7 +146,7 @@ function mix(hash: number, value: number): number {
   return product ^ (product >>> 15);
 }
 
-/** Undefined if the piece that starts here is incomplete. */
+/** Returns the end offset of the piece at `start`, or undefined if the piece is incomplete. */
 function pieceEnd(view: DataView, start: number): number | undefined {
   if (start + fixedBytes > view.byteLength) return undefined;
   const head = start + fixedBytes + view.getUint8(start + 1);
@@ -194,7 +194,7 @@ export interface Cut {
   readonly after: LogContext;
 }
 
-/** As many whole records as fit into `room`. */
+/** Takes as many complete records as fit into `room` bytes. */
 export function cutRecords(bytes: Uint8Array, room: number, before: LogContext): Cut {
   let { at, midStdout, midStderr } = before;
   let length = 0;

@@ -9,8 +9,8 @@
 //   5, 6 picked           search matches in stdout, stderr. 8 bytes: the position to resume from; then the
 //                         lines. Used only in responses.
 //
-// Released readers print every kind that they do not know, but they skip the rest of a time mark. So anything
-// new is a tag of that record, and not a kind:
+// Released readers print every record kind that they do not know, but they skip the trailing bytes of a time mark. New
+// information is therefore added as a tag of the time mark, and never as a new kind:
 //
 //   no tag                the output up to the next such mark belongs to no step
 //   1 step                a name: the output up to the next such mark belongs to this step
@@ -83,7 +83,7 @@ export function encodeLogTime(wall: number, step?: string): Uint8Array {
   return record;
 }
 
-/** Returns several records if the content is large, because a push has only complete ones. */
+/** Splits large content into several records, because a push contains only complete records. */
 export function encodeLogEmitted(wall: number, content: Uint8Array): Uint8Array[] {
   const records: Uint8Array[] = [];
   let rest = content;
@@ -99,7 +99,7 @@ export function encodeLogUnmasked(wall: number, bytes: Uint8Array): Uint8Array {
 
 /** Returns a function that zeroes the unmasked stdout in consecutive chunks of a log. All positions stay valid. */
 export function unmaskedEraser(): (chunk: Uint8Array) => Uint8Array {
-  /** The current record up to its tag, and how much of the record has passed. */
+  /** The start of the current record up to its tag, and the number of the record's bytes that have been processed. */
   const start = new Uint8Array(timeBytes + 1);
   let passed = 0;
   return (chunk) => {
@@ -181,7 +181,7 @@ export class LogRecordReader {
     return this.#position;
   }
 
-  /** No record is half read. */
+  /** Whether the reader is at a record boundary. */
   get idle(): boolean {
     return this.#rest.length === 0;
   }
@@ -209,7 +209,7 @@ export class LogRecordReader {
     this.#position += record.length;
     const kind = record[0];
     if (kind === time) return this.#takeMark(record);
-    // The missing part may have had a mark.
+    // The missing output may have contained a step mark, so the current step is unknown.
     if (kind === missing) this.#step = undefined;
     const isPlaced = (kind ?? 0) >= missing && record.length >= logHeadBytes + 8;
     if (isPlaced) this.#position = floatAt(record, logHeadBytes);
@@ -257,7 +257,7 @@ export function markAt(bytes: Uint8Array, offset: number): number | undefined {
   return floatAt(bytes, offset + logHeadBytes);
 }
 
-/** Numbers pass through this view, because a view of each record would cost more than the rest of a short line. */
+/** A shared view for converting numbers. Creating a view per record would cost more than all other work for a short line. */
 const float = new DataView(new ArrayBuffer(8));
 
 function floatAt(bytes: Uint8Array, offset: number): number {

@@ -3,7 +3,8 @@
 // A message is validated, never parsed: the receiver keeps the decoded object. So its bytes are not copied, and the
 // fields of a newer version pass through. A default or a transformation in a schema would have no effect.
 //
-// Every check in a list aborts. Otherwise zod would record an issue for each of a million wrong items (P7).
+// Validation of a list stops at the first failed check. Otherwise zod would record an issue for each of a million invalid
+// items (P7).
 
 import { z } from "zod";
 import { hashPattern, namePattern } from "./ids.ts";

@@ -20,7 +20,7 @@ import type { Suspension } from "./model/steps.ts";
 export type { AttemptFacts };
 
 export const storedBit = 0x80;
-/** What the facts of one attempt count for in the size of a report or a batch. */
+/** The number of bytes that one attempt's facts count toward the size of a report or a batch. */
 export function factsBytes(facts: Pick<AttemptFacts, "named">): number {
   return 256 + (facts.named ? JSON.stringify(facts.named).length : 0);
 }

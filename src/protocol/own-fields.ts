@@ -7,8 +7,8 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export interface SplitSpec {
   /**
-   * Has null in the place of each own field. So `{ ...common, ...own }` has the JSON of the whole spec, whose
-   * hash an idempotency key remembers (K8).
+   * The spec with null in place of each own field, which preserves the order of the keys. `{ ...common, ...own }`
+   * therefore has the same JSON as the entire spec, whose hash is stored with an idempotency key (K8).
    */
   readonly common: Fields;
   readonly own: Fields;

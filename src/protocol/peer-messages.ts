@@ -61,7 +61,7 @@ const hello = message("hello", {
 });
 export type PeerHello = Valid<typeof hello>;
 
-/** The workers that can reach a master (L8). */
+/** The number of workers that can reach a master (L8). */
 const reach = z.object({
   workers: whole,
   /** How many of them the journal shows as silent or lost, or does not know. */
@@ -71,7 +71,7 @@ export type WorkerReach = Valid<typeof reach>;
 
 const alertText = textUpTo(pastLimits.alertTextMax);
 
-/** An alert about its sender. It has ages instead of times, because the clocks may differ. */
+/** An alert about the sending master. It has ages instead of timestamps, because the masters' clocks may differ. */
 export type PeerAlert = Pick<NamedAlert, "name" | "level" | "text" | "hint" | "facts"> & Ages;
 const alert: z.ZodType<PeerAlert> = z.object({
   name: shortText,
@@ -106,11 +106,11 @@ const standing = message("standing", {
   doubts: whole,
   /** The standby's wall clock at the time of sending. */
   wall: whole,
-  /** The standby's own alerts, until the journal has them and they are over. */
+  /** The standby's own alerts. Each is sent until it has been journaled and has ended. */
   troubles: z.array(alert).max(limits.alertsMax),
   /** Absent if the archive is complete. */
   gaps: gaps.optional(),
-  /** The limits of the standby's process and of its heap. */
+  /** The memory limits of the standby's process and of its heap. */
   memoryBytes: whole,
   heapBytes: whole,
   /** Absent if the standby could not take over. */

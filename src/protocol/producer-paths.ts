@@ -1,4 +1,5 @@
-// The paths that a producer calls. They are apart from endpoints.ts so that its bundle need not have that whole table.
+// The paths that a producer calls. They are separate from endpoints.ts, so that a producer's bundle need not include that
+// entire table.
 
 export const producerPaths = {
   version: "/v1/version",

@@ -1,4 +1,4 @@
-// Decides whether an HTTP response is a master's, for every caller (I22).
+// Decides whether an HTTP response came from a master or from an intermediary. Every caller uses this check (I22).
 //
 // A router can respond with any status: a redirect to its maintenance page, that page with 200, or a 404 while it has
 // no instance. So the status proves nothing. Masters add Skein-Index to the responses of all routes,
@@ -13,7 +13,10 @@ export interface Head {
   header(name: string): string | null | undefined;
 }
 
-/** To its caller, this is a failed connection. The request may have taken effect. */
+/**
+ * A response that did not come from a master. Callers treat it as a failed connection, because the request may have taken
+ * effect.
+ */
 export class ForeignResponse extends Error {
   readonly status: number;
 
@@ -31,7 +34,7 @@ export function isSuccess(head: Head): boolean {
   return head.status < 300 && isFromMaster(head);
 }
 
-/** The one route that needs no token reveals no index, and signs its response instead (D22). */
+/** The only route that needs no token does not reveal the index. It signs its response instead (D22). */
 export function isFromMaster(head: Head, body = ""): boolean {
   if (head.status >= 300) return problemIn(body) !== undefined;
   return Boolean(head.header("skein-index") ?? head.header("skein-signature"));
@@ -60,7 +63,10 @@ export function errorIn(head: Head, body: string): SkeinError | undefined {
   return problem && fromProblem(problem, retryAfterOf(head));
 }
 
-/** A proxy may pass only the routes that it knows. The caller of a route that has a simpler substitute then uses that. */
+/**
+ * A proxy may forward only the routes that it knows. If it blocks a route that has a simpler substitute, the caller falls
+ * back to the substitute.
+ */
 export function asBlockedRoute(error: unknown): SkeinError | undefined {
   if (!(error instanceof ForeignResponse) || ![403, 404, 405].includes(error.status))
     return undefined;
@@ -68,7 +74,7 @@ export function asBlockedRoute(error: unknown): SkeinError | undefined {
   return new SkeinError("not_found", message, { hint: foreignResponseHint, cause: error });
 }
 
-/** The status, and the target of a redirect, the title of a page or the start of any other body. */
+/** Describes a response by its status, followed by a redirect's target, a page's title or the start of any other body. */
 export function describeResponse(head: Head, body: string): string {
   // In a browser, a redirect has status 0.
   if (head.status === 0) return "a redirect";
@@ -109,7 +115,7 @@ function problemIn(body: string): Partial<Problem> | undefined {
   }
 }
 
-/** By these words, a client recognizes a path that a proxy has changed. So masters must keep them. */
+/** A client matches this text to detect that a proxy has rewritten a path, so masters must not change it. */
 export const noRouteText = "There is no route";
 
 /** Masters quote the first 200 characters of the path that has reached them. */

@@ -10,7 +10,7 @@ import type { Endpoint, Endpoints, PathParams, RouteName } from "./endpoints.ts"
  */
 export type Party = Role | "invitation" | "pass" | "scopedPass" | "master";
 
-/** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
+/** The parties that may use a route, weakest role first. The list cannot be empty, and all other parties are refused. */
 export type May = readonly [Party, ...Party[]];
 
 export interface Route extends RouteSpec, Pick<Endpoint, "method" | "path"> {}

@@ -1,4 +1,4 @@
-// The API's response schemas that sum up many jobs: their counts, their errors, and the activity of their queues.
+// The API's response schemas that aggregate many jobs: their counts, their errors, and the activity of their queues.
 
 import { z } from "zod";
 import { lazyObject } from "./lazy-object.ts";
@@ -68,17 +68,17 @@ export const queueActivitySchema = lazyObject(() => ({
       /** The queue's jobs in the archive. */
       totals: z.object({ unfinished: z.int(), ...ended }),
       stillFailed,
-      /** The wall-clock time at which the first step begins, in ms. The last step is not over yet. */
+      /** The wall-clock time at which the first time bucket begins, in ms. The last bucket is still incomplete. */
       from: z.number(),
       stepMs: z.int(),
-      /** The number of jobs in each step. */
+      /** The number of jobs in each bucket. */
       submitted: column,
       succeeded: column,
       failed: column,
       cancelled: column,
-      /** The unfinished jobs at the end of each step, including delayed and running ones. */
+      /** The unfinished jobs at the end of each bucket, including delayed and running ones. */
       backlog: column,
-      /** The most tasks that were ready in each step, and in the last step those that are ready now. */
+      /** The peak number of ready tasks in each bucket. The last bucket has the current number instead. */
       ready: column,
     }),
   ),

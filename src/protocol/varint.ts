@@ -90,7 +90,7 @@ export class ByteReader {
 
   zigzag(): number {
     const value = this.varint();
-    // The remainder of a large number takes much longer than a mask.
+    // A bit mask is much faster than the remainder operator on a large number.
     return (value & 1) === 0 ? value / 2 : -(value + 1) / 2;
   }
 

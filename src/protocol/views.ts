@@ -562,7 +562,7 @@ export const eventSchema = lazyObject(() => ({
     .object({
       name: z.string(),
       about: z.string(),
-      /** Whole sentences. The event of the end has the final numbers. */
+      /** Complete sentences. The event for the alert's end has the final numbers. */
       text: z.string(),
       hint: z.string().nullable(),
       /** What the text says, as fields. Only some alerts have them, and only since 0.7.0. */

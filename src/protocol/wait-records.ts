@@ -1,5 +1,5 @@
-// The NDJSON records with which POST /v1/jobs:submit?wait and POST /v1/jobs:wait answer. A response ends when
-// all its jobs have ended or its time is over. The client then asks again for the jobs that remain (E3).
+// The NDJSON records in the responses to POST /v1/jobs:submit?wait and POST /v1/jobs:wait. A response ends when all its
+// jobs have ended or its timeout expires. The client then sends a new request for the remaining jobs (E3).
 
 import type { CallerRef } from "./apps/caller-id.ts";
 import type { Problem } from "./errors.ts";
@@ -59,7 +59,10 @@ export interface NamedResult {
   readonly parked?: ParkedNotice | undefined;
 }
 
-/** A job cannot finish until somebody acts, because `job`, which is itself or a descendant, is parked. */
+/**
+ * The awaited job cannot finish without manual action, because `job` is parked. `job` is the awaited job or one of its
+ * descendants.
+ */
 export interface ParkedNotice {
   readonly job: string;
   readonly message: string;

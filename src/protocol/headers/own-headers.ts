@@ -9,18 +9,21 @@ export const positionHeader = "skein-position";
 export const seenHeader = "skein-seen";
 /** The journal's id and the time of the election, which complete the position: "ID.WALL". */
 export const electionHeader = "skein-election";
-/** "POSITION.ELECTION" of an earlier response. It lets the leader report a commit loss, and never fails a request (X30). */
+/**
+ * The "POSITION.ELECTION" of an earlier response. The leader uses it to detect lost commits. It never causes a request to
+ * fail (X30).
+ */
 export const witnessHeader = "skein-witness";
-/** The step of a value that a task has saved. */
+/** The checkpoint number of a value that a task has saved. */
 export const stepHeader = "skein-step";
-/** The version of the master. Those of 0.11.0 omit it. */
+/** The version of the master. Masters of 0.11.0 omit this header. */
 export const versionHeader = "skein-version";
-/** Tells clients of 0.11.0 that all tries of a request get the outcome of the first (K16). */
+/** Indicates to clients of 0.11.0 that every retry of a request gets the outcome of its first try (K16). */
 export const receiptsHeader = "skein-receipts";
 /** This stream carries data or a heartbeat every `pulseMs`, so silence means a dead connection (I15). */
 export const pulseHeader = "skein-pulse";
 export const pulseMs = 1_500;
-/** A client reuses no HTTP connection that has been idle for this long, because a router may have forgotten it. */
+/** A client does not reuse an HTTP connection that has been idle for this long, because a router may have dropped it. */
 export const idleMs = 4_000;
 /** A reader that accepts this type gets spaces between lines as heartbeats. They could break other readers. */
 export const pulsedLinesType = "application/x-ndjson;pulse=1";
@@ -78,7 +81,10 @@ export function parseClientKey(text: string): ClientKey | undefined {
  */
 export const userAgent = "skein/0.12.0";
 
-/** A browser sends its own, and would ask another master for permission to replace it. */
+/**
+ * Adds the User-Agent, except in a browser. A browser sends its own, and overriding it would cause a CORS preflight for
+ * requests to another master.
+ */
 export function withUserAgent(
   headers: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {

@@ -49,7 +49,7 @@ const hookSchema = lazyObject(() => ({
 }));
 export type HookView = z.infer<typeof hookSchema>;
 
-/** `changed` is false if the hook was like this already. */
+/** `changed` is false if the hook already had these settings. */
 const changedSchema = lazyObject(() => ({
   ...hookSchema.shape,
   changed: z.boolean(),
@@ -59,7 +59,7 @@ const changedSchema = lazyObject(() => ({
 export type HookChangedView = z.infer<typeof changedSchema>;
 
 const workSchema = lazyObject(() => ({
-  // The cast is safe: only masters make this answer. The SDK's reference describes the events.
+  // The cast is safe, because only masters create this response. The SDK's reference describes the events.
   events: z.array(z.unknown() as z.ZodType<HookEvent>),
   /** For a task: the stored payload that is the input of the job in the event. */
   storedInput: z.string().optional(),
@@ -78,7 +78,7 @@ const workSchema = lazyObject(() => ({
 export type HookWorkView = z.infer<typeof workSchema>;
 
 const params = z.object({ hook: name });
-/** A task token is left out, because a task that is broken into must not make itself last. */
+/** Task tokens are not accepted, so that a compromised task cannot use a hook to gain persistent access. */
 const byOwner = {
   may: may.deploy,
   only: "A submitter may change only its own hooks.",

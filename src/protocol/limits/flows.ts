@@ -115,8 +115,8 @@ export const flowLimits = {
    */
   recordedEnqueuesMax: 10_000,
   /**
-   * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
-   * reads those records.
+   * Number of consecutive failures for which an undo with unlimited attempts writes step records. Every attempt reads
+   * those records.
    * @reached The undo is still retried. Further errors are listed only with its attempts.
    */
   undoTriesRecordedMax: 20,
@@ -134,7 +134,7 @@ export const flowLimits = {
    */
   undoOutageMs: 20 * 60 * 60_000,
   /**
-   * Maximum delay between those further tries.
+   * Maximum delay between the tries of a step during `undoOutageMs`.
    * @reached The delay stops doubling.
    */
   undoOutageBackoffMs: 5 * 60_000,
@@ -158,29 +158,31 @@ export const flowLimits = {
   stepWaitMaxMs: 1_827 * 86_400_000,
   /**
    * How long an attempt keeps its process after an `invoke`, or after one of several waits completes. The child may
-   * finish quickly, and after a race the function may continue without the other waits. An attempt also stays for a
-   * sleep that is shorter than this, as long as no other job waits for its permit or key.
+   * finish quickly, and after a race the function may continue without the other waits. An attempt also keeps its process
+   * during a shorter sleep, as long as no other job waits for its permit or key.
    * @reached The task is suspended.
    */
   stepLingerMs: 5_000,
   /**
-   * The number of step records from which an attempt also stays for an event. A step has one record, and a wait has two.
+   * Number of step records from which an attempt also keeps its process while it waits for an event. A step has one
+   * record, and a wait has two.
    * @reached A `ctx.waitFor` suspends the task only after `stepLingerMs`, or when another job waits for its permit or key.
    */
   stepLingerRecordsMin: 64,
   /**
-   * How long an attempt stays for a sleep or an event per step record, if that is longer than `stepLingerMs`. A replay
-   * takes a few microseconds per record.
+   * How long an attempt keeps its process during a sleep or a wait for an event, per step record. It applies if the total
+   * exceeds `stepLingerMs`. A replay takes a few microseconds per record.
    * @reached The task is suspended.
    */
   stepLingerPerRecordMs: 1,
   /**
-   * The number of records from which a process caches a task's log for its next attempt.
+   * Minimum number of records at which a process caches a task's step log for the task's next attempt.
    * @reached The next attempt in that process reads only the new records.
    */
   stepCacheRecordsMin: 64,
   /**
-   * The estimated size of all logs that one process caches. It caches as much again of separately stored values.
+   * Maximum estimated size of all step logs that one process caches. Separately stored values have a second cache of the
+   * same size.
    * @reached The oldest logs are dropped, and their next attempts read them from the leader. No further value is cached.
    */
   stepCacheBytesMax: 16 * mib,
@@ -249,8 +251,8 @@ export const flowLimits = {
    */
   oldAppVersionsMax: 5,
   /**
-   * Number of further versions retained in an app with hosted workers, because each has a task that no later or live
-   * version has. Such a version may be a kind of process that is down.
+   * Number of additional versions retained in an app with hosted workers, because each has a task that no later or live
+   * version has. Such a version may belong to a type of process that is only temporarily down.
    * @reached The one that has been without workers the longest is removed, and its own tasks can no longer be enqueued.
    */
   absentAppVersionsMax: 32,
@@ -276,7 +278,7 @@ export const flowLimits = {
    */
   parkedCauseMax: 1_000,
   /**
-   * Delay before a refused workflow runs again below feature level 12, at which it cannot be parked.
+   * Delay before a refused workflow runs again while the feature level is below 12. Parking requires level 12.
    * @reached The task becomes ready again.
    */
   refusalDelayMs: 300_000,

@@ -297,7 +297,7 @@ export const jobLimits = {
   resumeHashBytesMax: 32 * 2 ** 20,
   /**
    * Maximum length of the record of the files that one task of a map names. That is enough for about 300 files.
-   * @reached `--resume` looks for files that are newer than the result.
+   * @reached `--resume` checks instead whether any of the files is newer than the result.
    */
   resumeRecordCharsMax: 32_768,
   /**
@@ -322,7 +322,7 @@ export const jobLimits = {
   deathsTotalMax: 9,
   /**
    * How long a task that is suspected of killing its workers waits for an empty worker, and how long it then keeps other
-   * tasks off it. Each further death makes this four times as long.
+   * tasks off it. Each further worker death quadruples this time.
    * @reached The task runs beside other tasks.
    */
   isolationMs: 15 * 60_000,
@@ -468,12 +468,12 @@ export const jobLimits = {
    */
   receiptMs: 300_000,
   /**
-   * Size of the newer outcomes of the same kind that can displace a remembered one before its time.
+   * Total size of newer outcomes of the same kind that can evict a remembered outcome before `receiptMs` has passed.
    * @reached A resend is handled as after a failover.
    */
   newerReceiptsBytesMax: 4 * mib,
   /**
-   * Maximum size of a remembered response. That of a bulk change has 36 to 61 bytes per job.
+   * Maximum size of a remembered response. The response to a bulk change takes 36 to 61 bytes per job.
    * @reached A resend is handled as after a failover.
    */
   receiptBytesMax: 16 * mib,

@@ -72,8 +72,8 @@ export const pastLimits = {
    */
   stallMs: 60_000,
   /**
-   * The same, as a multiple of the task's usual duration, which is the median of its recent attempts. The
-   * longer of the two applies.
+   * Like `stallMs`, but as a multiple of the task's usual duration, which is the median of its recent attempts. The
+   * longer of the two times applies.
    * @reached `skein status` reports a stall.
    */
   stallFactor: 5,

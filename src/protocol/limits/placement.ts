@@ -115,28 +115,29 @@ export const placementLimits = {
    */
   retryElsewhereMs: 30_000,
   /**
-   * Consecutive failures of similar tasks on one worker.
-   * @reached Until it succeeds, it gets only occasional retries, if another worker could run them.
+   * Number of consecutive failures of similar tasks after which a worker counts as failing.
+   * @reached Until an attempt succeeds there, the worker gets only occasional retries, if another worker could run them.
    */
   failingStreak: 3,
   /**
-   * How long a retry avoids such a worker while no similar task succeeds.
-   * @reached It may go to that worker.
+   * How long a retry avoids a failing worker while no similar task succeeds.
+   * @reached The retry may be assigned to that worker.
    */
   failingWaitMs: 60_000,
   /**
-   * Consecutive failures of similar tasks that bad inputs are unlikely to explain.
+   * Number of consecutive failures of similar tasks after which a worker counts as broken. Bad inputs are unlikely to
+   * explain so many.
    * @reached `brokenWaitMs` applies instead of `failingWaitMs`.
    */
   brokenStreak: 10,
   /**
    * How long a retry avoids a broken worker while no similar task succeeds.
-   * @reached It may go to that worker, unless another worker is running a similar task.
+   * @reached The retry may be assigned to that worker, unless another worker is running a similar task.
    */
   brokenWaitMs: 60 * 60_000,
   /**
-   * The interval between the retries that a failing worker gets as probes.
-   * @reached It stops doubling, except for last attempts.
+   * Maximum interval between the retries that are sent to a failing worker as probes.
+   * @reached The interval stops doubling, except for a task's last attempt.
    */
   probeIntervalMaxMs: 4 * 60_000,
 
@@ -149,23 +150,26 @@ export const placementLimits = {
    */
   rateStepMs: 100,
   /**
-   * How long a limit keeps room for a call whose turn has come, while its job waits for a worker.
-   * @reached Other calls get the room, and this one gets the next turn when its job runs.
+   * How long a limit reserves capacity for the call at the front of its wait queue, while the call's job waits for a
+   * worker.
+   * @reached Other calls get the capacity. This call is served next once its job runs.
    */
   limitInvitationMs: 5_000,
   /**
-   * The same while the job is replaying, and how long its task then gets no other turn unless one of its jobs starts.
-   * @reached Other calls get the room.
+   * Replaces `limitInvitationMs` while the job is replaying. After a reservation has expired, the task's other jobs get
+   * none for this long, unless one of them starts.
+   * @reached Other calls get the capacity.
    */
   limitInvitationMaxMs: 60_000,
   /**
-   * The longest wait for a rate or a pause that a step spends in its process.
+   * Maximum time for which a step keeps its process while it waits for a rate limit or a pause.
    * @reached The task is suspended, unless another of its steps is running.
    */
   limitLingerMs: 2_000,
   /**
-   * The number of steps that may wait for one limit in their processes although other jobs need their permits.
-   * @reached They are suspended.
+   * Maximum number of steps that keep their processes while they wait for one limit, even though other jobs need their
+   * permits.
+   * @reached Their tasks are suspended.
    */
   limitLingerersMax: 32,
   /**

@@ -7,18 +7,18 @@ export const workerLimits = {
   // Workers
 
   /**
-   * Interval between the frames of a session that does not rest.
+   * Interval between the frames of a session that is not in rest mode (W19).
    * @reached A ping is sent.
    */
   pingMs: 1_000,
   /**
-   * Longest interval between the frames of an idle worker's session. A longer one would delay its search for a master
-   * that has replaced the only one.
+   * Maximum interval between the frames of an idle worker's session. With a longer interval, the worker would be slow to
+   * find the replacement of a cluster's only master.
    * @reached The master asks for a response.
    */
   restMs: 4_000,
   /**
-   * How long a resting worker may take to respond before it gets an order.
+   * How long a resting worker may take to respond to the wake-up that precedes an order.
    * @reached The worker is marked suspect, and the order goes to another.
    */
   wakeMs: 1_200,
@@ -254,7 +254,8 @@ export const workerLimits = {
    */
   hostedLogBytesMax: 4 * mib,
   /**
-   * The same maximum while emitted values wait for their push. It holds all that one attempt may emit in a burst.
+   * Replaces `hostedLogBytesMax` while emitted values are waiting to be pushed. It fits everything that one attempt may
+   * emit in a burst.
    * @reached The oldest values are dropped, and their readers get a `gap`.
    */
   hostedUnpushedBytesMax: 72 * mib,

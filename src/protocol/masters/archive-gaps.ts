@@ -12,7 +12,10 @@ export interface ArchiveGaps {
   readonly error?: string | undefined;
 }
 
-/** A standby that awaits a repair is not a spare. One that nobody can repair is as good as any other. */
+/**
+ * A standby whose archive awaits a repair does not count as a spare. If no master can repair it, it counts like any other
+ * standby.
+ */
 export function awaitsRepair(gaps: ArchiveGaps | undefined): boolean {
   return gaps !== undefined && gaps.repair !== "impossible";
 }

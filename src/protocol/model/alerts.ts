@@ -7,7 +7,7 @@ export type AlertLevel = "warn" | "bad";
 
 export interface Alert {
   readonly level: AlertLevel;
-  /** Complete sentences. They quote no error of a job, because the journal outlives a deleted job. */
+  /** Complete sentences. They never quote a job's error, because the journal outlives a deleted job. */
   readonly text: string;
   /** A command that helps, if there is one. */
   readonly hint: string | null;
@@ -26,9 +26,9 @@ export interface Alert {
   readonly failures?: string;
   /** The first batch of a commit loss that awaits its acknowledgement. */
   readonly loss?: number;
-  /** The condition is normal for a moment, so it is shown only once it has persisted. */
+  /** The condition is normal for a short time, so the alert is shown only once it has persisted. */
   readonly isHiddenWhilePending?: true;
-  /** It says nothing about the cluster itself, so it does not prevent a drill. */
+  /** The alert concerns one task rather than the cluster, so it does not prevent a drill. */
   readonly isOfOneTask?: true;
 
   // How it is recorded
@@ -37,7 +37,7 @@ export interface Alert {
   readonly pendingMs?: number;
   /** Given by a check that has applied its own delay, so that the alert is recorded immediately. */
   readonly ages?: Ages;
-  /** For a condition that shrinks before it ends. The journal keeps the text of its greatest size. */
+  /** The size of a condition that shrinks before it ends. The journal keeps the text from the time of its peak. */
   readonly size?: number;
   /** One record per item, with the fields that differ from what is shown. An empty list records nothing. */
   readonly recordAs?: readonly Partial<Pick<Alert, "about" | "level" | "text" | "hint">>[];
@@ -52,16 +52,16 @@ export interface Ages {
 }
 
 /**
- * What incidents need to know of an alert, so that they never read its text. The journal stores these facts. So
- * never change the meaning of one, and make a new fact of a released alert optional.
+ * The structured fields that incidents need from an alert, so that they never parse its text. The journal stores these
+ * facts, so never change the meaning of one. A fact that is added to a released alert must be optional.
  */
 export interface FactsOf {
-  /** `reason` is the worker's own, without its advice. */
+  /** `reason` is the reason that the worker reported, without its advice. */
   readonly WorkerAiling: { readonly reason: string };
   readonly WorkerFailing: {
     /** Other workers have finished the same tasks. */
     readonly isCompared: boolean;
-    /** The first few names of the failing tasks, as a list to print, and the number of all. */
+    /** The first few names of the failing tasks, formatted as a list, and the total number of such tasks. */
     readonly taskNames: string;
     readonly taskCount: number;
     readonly failed: number;
@@ -70,7 +70,10 @@ export interface FactsOf {
     /** The job with which the failures began, and whether it brought new code. */
     readonly job: string;
     readonly hasNewCode: boolean;
-    /** The task belongs to an app, and most of its recent jobs fail. The workers below are all that have it. */
+    /**
+     * The task belongs to an app, and most of its recent jobs fail. The worker counts below cover all workers that have
+     * the task.
+     */
     readonly isNamed?: boolean;
     /** If the failures began with another version of an app than the one that worked: "version 3f2a of shop". */
     readonly deploy?: string;
@@ -79,11 +82,14 @@ export interface FactsOf {
     readonly workers: number;
     readonly firstWorker: string;
   };
-  /** With a worker, the task has had only failures. `job` is the last that failed, or else the first that waits. */
+  /**
+   * With `hasWorker`, all attempts of the task have failed. `job` is the last job that failed, or else the first that is
+   * waiting.
+   */
   readonly TaskDown: { readonly hasWorker: boolean; readonly queue: string; readonly job: string };
   /** `wall` and `by` are absent if no master saw the pause. `by` is empty in a cluster without an audit. */
   readonly QueuePaused: { readonly reason: string; readonly wall?: number; readonly by?: string };
-  /** The oldest attempt in the way. `attempt` is 0 if the job has none, and `app` is empty unless the job is named. */
+  /** The oldest blocking attempt. `attempt` is 0 if the job has none, and `app` is empty unless the job is named. */
   readonly WorkStalled: {
     readonly app: string;
     readonly job: string;
@@ -92,7 +98,10 @@ export interface FactsOf {
     /** The app of the work that waits, or "". */
     readonly waitingApp?: string;
   };
-  /** The span to reconcile, who reported the loss first, and the incarnation that it had followed, or "". */
+  /**
+   * The time range to reconcile, who first reported the lost commits, and the incarnation that the reporter had followed,
+   * or "".
+   */
   readonly BatchesLost: {
     readonly fromWall?: number;
     readonly untilWall: number;
@@ -101,7 +110,7 @@ export interface FactsOf {
     readonly isAcknowledged?: boolean;
   };
   readonly ArchiveTrouble: { readonly refusesSubmits: boolean };
-  /** `isJournal` says that the engine's quota runs out, and not a disk. */
+  /** `isJournal` is true if the journal engine's quota is running out, rather than a disk. */
   readonly DiskFull: { readonly isJournal: boolean; readonly refusesSubmits: boolean };
   readonly JournalSlow: { readonly usualMs: number };
   readonly EventLoopLag: { readonly usualMs: number };

@@ -19,7 +19,7 @@ export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly hasSchema?: true | undefined;
   /** The name of the topic that it subscribes to. */
   readonly subscribe?: string | undefined;
-  /** Its definition of that topic admits other apps. */
+  /** Set if the task's definition of that topic allows other apps to use it. */
   readonly sharesTopic?: true | undefined;
 }
 

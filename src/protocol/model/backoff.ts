@@ -17,7 +17,7 @@ export function backoffWith(defined: Backoff, given: Some<Backoff>): Backoff {
     return { backoffMs: list[0] ?? 0, backoffMaxMs: Math.max(...list), backoffListMs: list };
   }
   const { backoffMs = defined.backoffMs } = given;
-  // The longest delay of a list is not a maximum that anybody has chosen.
+  // The longest delay of a list is derived, not a maximum that the user chose, so it is not inherited.
   const usual = defined.backoffListMs ? defaultBackoff : defined;
   const { backoffMaxMs = Math.max(backoffMs, usual.backoffMaxMs) } = given;
   return { backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs };

@@ -2,7 +2,7 @@
 
 import type { BatchSettings, TaskUse } from "../model.ts";
 
-/** It comes with the first attempt of a batch, and the other attempts follow that one in the same message. */
+/** Sent with the first attempt of a batch. The batch's other attempts follow in the same message. */
 export interface BatchOrder<Input = Uint8Array> {
   /** With the members, it determines the idempotency key. It is the same in every run of the batch. */
   readonly seed: string;
@@ -16,7 +16,7 @@ export interface OrderedMember<Input = Uint8Array> {
   /** The id of its enqueue, or "". */
   readonly callerId: string;
   readonly tenant?: string | undefined;
-  /** What its own key is derived from, if that is not its job and task (Q13). */
+  /** The source of the member's own idempotency key, if that is not its job and task (Q13). */
   readonly origin?: { readonly seed: string; readonly task: number } | undefined;
   /** Set if the member has no attempt in this run, so that its outcome is discarded. */
   readonly input?: Input | undefined;
@@ -29,7 +29,10 @@ export function isErrorOfInput(error: Uint8Array): boolean {
   return ofInputPrefix.every((byte, at) => error[at] === byte);
 }
 
-/** The most inputs that a function with the `offered` settings takes at once, of jobs that were grouped by the `used` ones (R12). */
+/**
+ * The maximum number of inputs per call of a function with the `offered` settings, for jobs that were grouped under the
+ * `used` settings (R12).
+ */
 export function batchSizeFor(
   offered: BatchSettings | undefined,
   used: BatchSettings | undefined,
@@ -46,7 +49,7 @@ interface Batchable {
   readonly needs?: { readonly amounts?: Readonly<Record<string, number>> | undefined } | undefined;
 }
 
-/** Why a task or a job with these settings cannot run in batches, if it cannot. */
+/** Returns the reason if a task or a job with these settings cannot run in batches. */
 export function batchFault(spec: Batchable): { message: string; hint: string } | undefined {
   const cannot = (what: string, hint: string) => ({
     message: `A task with batch cannot ${what}.`,
@@ -65,7 +68,10 @@ export function batchFault(spec: Batchable): { message: string; hint: string } |
     : cannot(`need ${other}`, "Choose its workers with needs.labels or a queue.");
 }
 
-/** Why the inputs of a batch might need different keys of a limit. One of these could then hold up all the others. */
+/**
+ * Returns a fault if the inputs of one batch might need different keys of a limit. One exhausted key could then block all
+ * other inputs.
+ */
 export function batchUseFault(
   { keyFrom, mixTenants }: BatchSettings,
   uses: readonly TaskUse[],

@@ -1,22 +1,22 @@
-// Limits on calls, as manifests, specs and the requests of steps have them (S19).
+// The types and checks for limits on calls, as they appear in manifests, specs and the requests of steps (S19).
 
 import type { LimitDeclaration, PausedLimit, TaskUse } from "../model.ts";
 
 export type { LimitDeclaration, PausedLimit, TaskUse };
 
-/** What a step asks of a limit. The cost defaults to 1, and only a limit per key has a key. */
+/** A step's use of a limit. The cost defaults to 1, and only a per-key limit has a key. */
 export interface StepUse {
   readonly limit: LimitDeclaration;
   readonly cost?: number | undefined;
   readonly key?: string | undefined;
 }
 
-/** What an attempt tells the leader about limits. `name` is that of the step, or empty for the task's own. */
+/** An attempt's request to the leader about limits. `name` is the step's name, or empty for the task's own limits. */
 export type LimitAsk = { readonly type: "limit"; readonly name: string } & (
   | {
       readonly action: "take";
       readonly uses: readonly StepUse[];
-      /** Its turn came earlier, but the attempt was too late for it. */
+      /** Set if the limit had capacity for this call earlier, but the attempt was too late to use it. */
       readonly isBack?: true | undefined;
     }
   /** With `sent`, the call has been running for `sendingMs`. With `release`, it has ended. */
@@ -26,8 +26,9 @@ export type LimitAsk = { readonly type: "limit"; readonly name: string } & (
 );
 
 /**
- * The time that a function gets to send its request. A call counts against a rate from its grant until one period after
- * this time or its end, so no delay in between can crowd the calls that a provider sees. Undefined without a rate.
+ * The time that a function is given to send its request, or undefined if no limit has a rate. A call counts against a
+ * rate from its grant until one period after this time has elapsed or the call has ended. A delay between the grant and
+ * the request therefore cannot make calls reach the provider in a burst.
  */
 export function sendingMs(uses: readonly Pick<TaskUse, "limit">[]): number | undefined {
   const periods = uses.flatMap(({ limit }) => limit.rate?.perMs ?? []);
@@ -58,7 +59,7 @@ export function costFault({ name, rate }: LimitDeclaration, cost: number): Limit
   };
 }
 
-/** `holder` names an ancestor. */
+/** The fault for a call that needs a limit whose concurrency an ancestor holds. `holder` names that ancestor. */
 export function heldFault(holder: string, limit: string, taker: string): LimitFault {
   return {
     message: `${holder} already holds the concurrency of limit ${limit}, so ${taker} could wait for it forever.`,
@@ -66,7 +67,10 @@ export function heldFault(holder: string, limit: string, taker: string): LimitFa
   };
 }
 
-/** A task that resumes for its step takes its own limits first, so it could use up the room each time. */
+/**
+ * The fault for a step that uses a limit of its own task. A resumed task takes its own limits first, so it could use up
+ * the step's capacity every time.
+ */
 export function reusedFault(limit: string, taker: string): LimitFault {
   return {
     message: `This task already uses limit ${limit}, so ${taker} could wait for it forever.`,

@@ -11,7 +11,7 @@ export interface JournalPosition {
   readonly term: number;
   readonly incarnation: string;
   readonly index: number;
-  /** When that leader was elected. It dates a commit loss that includes the election. Since 0.10.0. */
+  /** When that leader was elected. It gives the time of lost commits that include the election. Since 0.10.0. */
   readonly electedWall?: number;
 }
 
@@ -75,5 +75,8 @@ export type Facts = Readonly<Record<string, string | number | boolean>>;
  */
 export type FeatureLevels = readonly [min: number, max: number, supports?: number];
 
-/** What tells the journal's storage from a copy of it. Each engine names its own parts, and omits those that it cannot read. */
+/**
+ * The values that distinguish the journal's storage from a copy of it. Each engine defines its own parts, and omits those
+ * that it cannot read.
+ */
 export type StorageIdentity = Readonly<Record<string, string>>;

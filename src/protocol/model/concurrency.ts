@@ -54,13 +54,16 @@ export function orderedLimitFault(key: string | undefined, limit: unknown): Faul
   return { message, hint: "Remove either limit or hold." };
 }
 
-/** No rate is faster than any. */
+/** Whether `rate` is slower than `other`. An absent rate is unlimited, and so is faster than every other rate. */
 export function isSlower(rate: Rate | undefined, other: Rate | undefined): boolean {
   if (!rate) return false;
   return !other || rate.count * other.perMs < other.count * rate.perMs;
 }
 
-/** An explicit key wins. The result is empty rather than absent, which shows that the task had a declaration. */
+/**
+ * Removes the key sources that an explicit tenant or key overrides. The result may be empty but is never absent, which
+ * shows that the task declared a source.
+ */
 export function unlessGiven(
   keysFrom: KeysFrom,
   given: {

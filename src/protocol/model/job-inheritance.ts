@@ -22,7 +22,10 @@ const omitted = {
   scheduled: new Set<string>(ofUniqueRuns),
 };
 
-/** The caller overwrites the "custom" fields in a copy. They stay in place, because a kind's key depends on their order. */
+/**
+ * The caller overwrites the "custom" fields in a copy. They are not removed here, because a kind's key depends on the
+ * order of the fields.
+ */
 export function inheritedBy(job: keyof typeof omitted, source: JobSpec): JobSpec {
   if (!omitted[job].values().some((field) => field in source)) return source;
   const kept: object = Object.fromEntries(

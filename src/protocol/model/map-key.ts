@@ -1,4 +1,5 @@
-// The concurrency key with which `skein map -j` limits its tasks. Only that map has it, or one task's maps of the same command.
+// The concurrency key with which `skein map -j` limits its tasks. The key is unique to that map, except that the maps of
+// one task share it if they have the same command.
 
 export function mapKey(digest: string): string {
   return `map-${digest}`;

@@ -1,7 +1,8 @@
-// What an undo's `mayHaveRun` is decided from (Q30).
+// The evidence from which an undo's `mayHaveRun` is computed (Q30).
 //
-// A step with `once` always leaves a record before it runs. But a deploy may have added that option, and a step without
-// it leaves none if its attempt is cut off. So a missing record proves something only for code in which the step has `once`.
+// A step with `once` always writes a record before it runs. A step without `once` writes none if its attempt is
+// interrupted, and a deploy may have added the option later. A missing record therefore proves that the step did not run
+// only for code in which the step has `once`.
 
 import { begunIn, hasStepValue, isStart, type StepRecord } from "./steps.ts";
 
@@ -11,7 +12,7 @@ export interface StepEvidence {
   readonly gaps: readonly EvidenceGap[];
 }
 
-/** Stands for attempts that may have run a step without recording it. */
+/** Represents attempts that may have run a step without recording it. */
 export interface EvidenceGap {
   /** The digest of their code. It is empty if that is unknown, or if records may be lost. */
   readonly code: string;
@@ -21,7 +22,7 @@ export interface EvidenceGap {
 
 export const unknownGap: EvidenceGap = { code: "", once: [] };
 
-/** The steps that have left any trace in one task's records, other than tries whose starts were withdrawn. */
+/** The steps that appear in one task's records. Tries whose `started` records were withdrawn do not count. */
 export function tracedSteps(records: readonly StepRecord[]): string[] {
   const traced = new Set(begunIn(records));
   /** The starts whose tries have no error yet. Those that were not withdrawn are in `traced` already. */
@@ -40,7 +41,7 @@ export function tracedSteps(records: readonly StepRecord[]): string[] {
     else if (hasStepValue(record) || (type === "error" && !exhausted.has(name))) traced.add(name);
     else if (type === "began" && !hasOnce.has(keyOf(record))) traced.add(name);
     else if (type === "failed" || type === "exhausted") {
-      // The error with which `ctx.stopWaiting` ends a step comes from no try.
+      // When `ctx.stopWaiting` ends a step, the recorded error does not come from a try.
       const before = records[index - 1];
       if (call?.timing || before?.type !== "dropped" || before.name !== name) trace(name, record);
       open.delete(name);

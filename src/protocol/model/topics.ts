@@ -1,7 +1,8 @@
-// The names under which a message travels and its jobs are stored. Jobs keep these ids, so the format never changes.
+// The names under which a message is published and its jobs are stored. Stored jobs keep these ids, so the format must
+// never change.
 //
-// A message takes the path of an enqueue, with its topic's address in place of a task's name. No task can have such a
-// name, because it contains a slash.
+// A message is handled like an enqueue, with its topic's address in place of a task's name. No task can have such a name,
+// because it contains a slash.
 
 export const topicPrefix = "topic/";
 

@@ -6,7 +6,7 @@
  */
 export const unlimitedAttempts = 2_147_483_647;
 
-/** A policy's `attempts` as a program writes them. */
+/** Converts a policy's `attempts` to the value that a program would write, which may be Infinity. */
 export function attemptsAsNumber(attempts: number): number {
   return attempts === unlimitedAttempts ? Infinity : attempts;
 }

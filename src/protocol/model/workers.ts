@@ -44,7 +44,7 @@ export interface WorkerInfo {
   readonly address: string;
   /**
    * Identifies the kernel and network that the address belongs to (lib/network-id.ts). A master dials the
-   * address only if it shares both. Absent if the worker cannot tell, and in older journals.
+   * address only if it shares both. Absent if the worker cannot determine it, and in older journals.
    */
   readonly network?: string;
   readonly amounts: Amounts;
@@ -57,7 +57,10 @@ export interface WorkerInfo {
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once per version, not per worker. */
   readonly app?: { readonly name: string; readonly version: string };
-  /** Set by the leader for a hosted worker without `version`, whose default says nothing about its code (U11). */
+  /**
+   * Set by the leader for a hosted worker that has no explicit `version`. The default version does not identify its code
+   * (U11).
+   */
   readonly isUnversioned?: true;
   /** Set if it runs inside the process of its app. It then has no amounts, devices or `slotsMax`. */
   readonly hosted?: Hosted;
@@ -93,7 +96,10 @@ export interface ServiceOnWorker {
   readonly canMove: boolean;
 }
 
-/** Only the worker's own machine can start it. The id brings back its stored files. */
+/**
+ * The command that restarts a worker, which must be run on the worker's own machine. With the same id, the worker finds
+ * its stored files again.
+ */
 export function startCommand(id: string): string {
   return `skein worker --id ${id}`;
 }

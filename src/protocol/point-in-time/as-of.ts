@@ -1,12 +1,12 @@
-// How a request names a point in time, and how an answer says that it is about one (X8, X9). Clients load this
-// module, so it uses no schema library.
+// How a request specifies a point in time, and how a response identifies the point in time that it describes (X8, X9).
+// Clients load this module, so it uses no schema library.
 
 import { exactTime } from "../units/time.ts";
 
-/** Every answer about a point in time has this header, with `AsOf.time`. Clients of 0.11.0 require it. */
+/** Every point-in-time response has this header, whose value is `AsOf.time`. Clients of 0.11.0 require it. */
 export const atHeader = "skein-at";
 
-/** A time in ms since 1970, which means the last batch at or before it, or a batch. */
+/** Either a batch, or a time in ms since 1970. A time selects the last batch at or before it. */
 export type When = { readonly wall: number } | { readonly index: number };
 
 /** The `asOf` field of a point-in-time response. */
@@ -33,7 +33,7 @@ export function parseWhen(text: string): When | undefined {
   return wall === undefined ? undefined : { wall };
 }
 
-/** The routes that answer `?at=`. All others refuse it. */
+/** The routes that support `?at=`. All others reject it. */
 export const pointInTimeRoutes = [
   "status",
   "jobs",

@@ -9,7 +9,7 @@ import type { RouteSpecs } from "../route.ts";
 const drillPath = z.object({ drill: z.string().regex(jobIdPattern, "16 lower-case hex digits") });
 
 const begunSchema = z.object({
-  /** How long the leader waits before it gives up a killed worker. It is 0 if the leader sees the exit (W5). */
+  /** How long the leader waits before it declares a killed worker lost. It is 0 if the leader can detect the exit (W5). */
   lostAfterMs: z.int(),
   term: z.int(),
   /** With `leader`: a standby that is up to date. */

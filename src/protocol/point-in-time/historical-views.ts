@@ -1,5 +1,5 @@
-// What an answer about a point in time lacks, and its types (X5). The state does not hold what only a running process
-// knew, so those fields are absent. Clients load this module, so it imports only types.
+// The types of point-in-time responses, and the fields that they lack (X5). Those fields are absent because only a
+// running process knew their values, which the state does not store. Clients load this module, so it imports only types.
 
 import type { ScheduleView } from "../schedules/schedule-routes.ts";
 import type { ServiceDetailView, ServiceView, ServiceWhyView } from "../services/service-views.ts";
@@ -14,7 +14,10 @@ function inItems<Field extends string>(fields: readonly Field[]): `items.${Field
   return fields.map((field) => `items.${field}` as const);
 }
 
-/** The fields that no answer about a point in time has. A dot leads into an object, or into each item of an array. */
+/**
+ * The fields that are absent from every point-in-time response. A dot selects a field of an object, or of each item of an
+ * array.
+ */
 export const absentFields = {
   status: [
     "journal.engine",
@@ -84,7 +87,7 @@ interface Page<Item> {
   readonly partial?: string;
 }
 
-/** What each route answers about now. */
+/** Each route's response for the current state. */
 interface Answers {
   status: StatusView;
   jobs: Page<JobView>;
@@ -104,7 +107,7 @@ interface Answers {
   schedule: ScheduleView;
 }
 
-/** The part of a route's answer that the state fills. */
+/** The part of a route's response that is computed from the state. */
 export type StateView<Name extends MomentRoute> = Lacking<Answers[Name], Absent<Name>>;
 
 /** A route's point-in-time response: `PastView<"status">`. */

@@ -1,5 +1,5 @@
 // The routes for incidents and reports, and their views. Times inside their sentences are in ISO 8601.
-// `withLocalTimes` in local-times.ts shows them by the reader's clock.
+// `withLocalTimes` in local-times.ts converts them to the reader's time zone.
 
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
@@ -7,7 +7,7 @@ import { may } from "../access/may.ts";
 import type { RouteSpecs } from "../route.ts";
 import { when } from "./when-field.ts";
 
-/** One of the things that began together. */
+/** One of the alerts, lost workers and lost leaders that form an incident. */
 const findingSchema = lazyObject(() => ({
   /** An alert's name, or WorkerLost, LeaderLost or LeaderSilent. */
   kind: z.string(),
@@ -16,7 +16,7 @@ const findingSchema = lazyObject(() => ({
   text: z.string(),
   since: z.string(),
   until: z.string().nullable(),
-  /** When it was last seen, if it has stopped. `until` follows a minute later, unless it returns. */
+  /** When the condition was last observed, if it has stopped. `until` is set a minute later, unless the condition recurs. */
   stopped: z.string().optional(),
 }));
 
@@ -72,7 +72,10 @@ const lossSchema = lazyObject(() => ({
       /** A leader of 0.11.0 omits it. */
       queue: z.string().optional(),
       callerId: z.string().optional(),
-      /** It may have run in the lost span, so it does not start. Otherwise only its `once` steps wait. */
+      /**
+       * Set if the job may have run during the lost commits, in which case it does not start. Otherwise only its `once`
+       * steps wait.
+       */
       isEarlier: z.boolean(),
       /**
        * For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child.

@@ -8,9 +8,9 @@ import type { RouteSpecs } from "../route.ts";
 import type { When } from "./as-of.ts";
 import { when } from "./when-field.ts";
 
-/** The numbers of one run of a load. */
+/** The statistics of one run of a workload. */
 const runSchema = lazyObject(() => ({
-  /** The tasks that ran to their end. Only those count that really did so within the span. */
+  /** The tasks that ran to completion. Only tasks that really completed within the time range are counted. */
   tasks: z.int(),
   /** When the last task ended, and how long that was after the work began. */
   ended: z.string(),

@@ -1,4 +1,4 @@
-// The schemas of a point in time in a request, and in an answer.
+// The schemas of a point in time in a request and in a response.
 
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";

@@ -1,9 +1,9 @@
-// Keeps a bulk retry from reordering the jobs of an ordered key (I21). A master applies this to one request, and the
-// client of a recovery to all its requests.
+// Keeps a bulk retry from reordering the jobs of an ordered key (I21). A master applies this check to a single request. A
+// client that runs a recovery applies it across all of its requests.
 
 import type { BulkItem } from "./bulk-view.ts";
 
-/** Returns refusals, by id, for the jobs that would get ahead of an older one with their ordered key. */
+/** Returns refusals, by id, for the jobs that would overtake an older, skipped job with the same ordered key. */
 export function behindOlder(
   oldestFirst: readonly BulkItem[],
   isSkipped: (job: BulkItem) => boolean,
@@ -24,7 +24,10 @@ export function behindOlder(
   return refusals;
 }
 
-/** For an item of a dry run. One that needs an undo counts, although that undo may succeed at any moment. */
+/**
+ * Whether an item of a dry run cannot be retried yet. That includes a job that awaits an undo, although the undo may
+ * succeed at any time.
+ */
 export function cannotRunNow({ ok, undos }: BulkItem): boolean {
   return !ok || undos !== undefined;
 }

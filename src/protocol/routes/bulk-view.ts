@@ -7,7 +7,7 @@ import { undoSchema } from "../apps/step-views.ts";
 /** The names by which the application knows a job. */
 const namesShape = { callerId: z.string().optional(), tenant: z.string().optional() };
 
-/** The undo of a task of the job `of`, with that job's names. */
+/** The undo of a task of the job `of`, with the caller's names for that job. */
 const owedUndoSchema = lazyObject(() => ({
   ...undoSchema.shape,
   of: z.string(),
@@ -52,7 +52,7 @@ export const bulkSchema = lazyObject(() => ({
       isUndo: z.literal(true).optional(),
       /** For a retry: the job's number, which is its position in the order of the retries. */
       number: z.int().optional(),
-      /** For a retry: the ordered key in whose line the retry takes a position. Absent if the job was superseded. */
+      /** For a retry: the ordered key whose wait queue the retry joins. Absent if the job was superseded. */
       heldKey: z.string().optional(),
       /** For a retry: it is skipped because it is a child of this job. */
       parent: z.string().optional(),

@@ -40,7 +40,7 @@ export const clusterRoutes = {
     summary: "Versions",
     answer: versionSchema,
   },
-  /** `skein doctor` tests with it whether large packets arrive. */
+  /** `skein doctor` uses this route to test whether large packets get through. */
   probe: {
     may: [...may.view, "worker", "gateway"],
     summary: "Send and receive padding to test the network; has no side effects",

@@ -41,7 +41,10 @@ export const senderFields = {
   }),
 };
 
-/** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
+/**
+ * This schema only documents a member. The handler validates each member separately, so that an invalid one does not fail
+ * the others.
+ */
 export const enqueuedJobSchema = z
   .strictObject({
     input: z.unknown().meta({ description: "Any JSON value. Defaults to null." }),
@@ -147,7 +150,7 @@ const changeSchema = z
   .strictObject({ at: at.optional(), priority: priority.optional() })
   .refine((body) => (body.at ?? body.priority) !== undefined, "specify at, priority or both");
 
-/** What a retry takes. Only a named job takes `again`. */
+/** The options of a retry. `again` is accepted only for a named job. */
 export const force = z.boolean().optional().meta({
   description:
     "Accepts the risks of a refusal that has `needsForce`, such as reversing a cancel or repeating a step with `once`.",

@@ -27,7 +27,10 @@ const bulkBody = {
   expectedCount: z.int().min(0).optional(),
   dryRun: z.boolean().default(false),
 };
-/** With the `upTo` of a dry run, a request that is late or repeated spares the jobs that were created after that run. */
+/**
+ * Pass the `upTo` of a dry run, so that a late or repeated request does not affect the jobs that were created after that
+ * run.
+ */
 const bulkRange = {
   upTo: z.int().min(0).optional(),
   limit: z.int().min(1).max(1_000).optional().meta({
@@ -239,7 +242,7 @@ export const jobRoutes = {
     query: z.object({
       follow: z.enum(["0", "1"]).default("0"),
       from: z.coerce.number().int().min(0).default(0),
-      /** With `refs`, a result above 64 KiB comes as a reference, for a reader that fetches it itself. */
+      /** With `refs`, a result above 64 KiB is returned as a reference, which the reader then fetches itself. */
       blobs: z.enum(["inline", "refs"]).default("inline"),
     }),
     gives: ["application/x-ndjson"],

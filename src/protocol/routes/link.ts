@@ -11,8 +11,8 @@ export const linkPath = "/v1/link";
 export const linkHeader = "skein-link";
 
 /**
- * The value of `linkHeader` in the response to an upgrade. A master keeps a link while it gets pings, serves any
- * number of waits and long polls on it, and says when to retire it.
+ * The value of `linkHeader` in the response to an upgrade. A master keeps a link open while it receives pings, serves any
+ * number of waits and long polls on it, and notifies the client when to retire it.
  */
 export type LinkWay = "direct" | "proxied";
 /** Both sides close a link that has carried no request for this long. */
@@ -20,7 +20,7 @@ export const unusedMsMax = 3_600_000;
 
 /** Masters since 0.12.0 add this word to the `LinkWay`. They also serve each `JobRoute`. */
 export const jobsWord = "jobs";
-/** They add this word too, and accept `sameToken` in a request. */
+/** Those masters also add this word, which means that they accept `sameToken` in a request. */
 export const sameTokenWord = "same-token";
 
 /** The reads and changes of one named job, and the counts and short lists of a queue. A retry may wait for minutes, and stays on HTTP. */
@@ -44,7 +44,7 @@ export function isWaitPath(path: string): boolean {
   return /^\/v1\/(jobs:wait|attempt\/steps)\?wait=\d+$/.test(path);
 }
 
-/** Its groups are the task, the id, the rest of the path and the name of an event. */
+/** The capture groups are the task, the id, the rest of the path and the name of an event. */
 export const jobPathPattern =
   /^\/v1\/tasks\/([^/?]+)\/jobs\/([^/?]+)(|\?strong=true(?:&atLeast=\d{1,15})?|\/cancel|\/events\/([^/?]+))$/;
 /** Any other query, such as one for a point in time, stays on HTTP. */
@@ -84,7 +84,7 @@ export interface RequestHead {
   readonly path: string;
   /** Requests may differ in their tokens, because the attempts of a slot share a link. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Stands for the authorization of the link's previous request, so a caller sends its token only once. */
+  /** Reuses the authorization of the link's previous request, so that a caller sends its token only once. */
   readonly sameToken?: true | undefined;
   /** The id of a request that this one must not overtake. If that one is rejected, so is this one. */
   readonly after?: number | undefined;
@@ -103,7 +103,7 @@ export interface ResponseHead {
 }
 
 export interface CancelHead {
-  /** The id of a wait. It is ignored if that has ended. */
+  /** The id of the wait to cancel. The message is ignored if that wait has ended. */
   readonly cancel: number;
 }
 

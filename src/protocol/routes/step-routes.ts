@@ -142,11 +142,17 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
       /** A wait may end soon and nothing waits for the attempt's permit or key, so it need not suspend. */
       mayLinger: z.literal(true).optional(),
-      /** Only in a read of a long log. Records that were read under the same `logId` are still its first ones. */
+      /**
+       * Only in a read of a long log. Records that were read earlier under the same `logId` are still a prefix of the
+       * log.
+       */
       logId: z.string().optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
-      /** It decides how many steps a task can have. Set if `after` lies beyond the last record, since 0.12.0. */
+      /**
+       * The feature level, which determines how many steps a task can have. Set if `after` lies beyond the last record,
+       * since 0.12.0.
+       */
       featureLevel: z.int().optional(),
     }),
   },

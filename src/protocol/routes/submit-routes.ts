@@ -45,7 +45,7 @@ const namedWaitSchema = z
     description: "A named job. Its line includes the result. Producers may list only these.",
   });
 
-/** What a member says about its job is validated later, so that a bad member fails by itself. */
+/** A member's job is validated later, so that an invalid member does not fail the others. */
 const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
   base: z.int().min(0).meta({ description: "The index of its spec in `specs`." }),
   head: z.unknown().meta({

@@ -1,4 +1,4 @@
-// The routes that sum up many jobs or attempts. Their responses do not grow with that number.
+// The routes that aggregate many jobs or attempts. The size of their responses does not depend on how many there are.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";

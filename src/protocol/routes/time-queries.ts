@@ -1,4 +1,4 @@
-// The parameters of a query that hold milliseconds, and take the usual spellings too.
+// The query parameters that hold milliseconds. They also accept the usual formats of durations and times.
 
 import { z } from "zod";
 import { msOfWords } from "../units/duration.ts";

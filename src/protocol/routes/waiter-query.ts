@@ -1,4 +1,4 @@
-// The parameters with which a producer inside a task says that the attempt is waiting for a job (F14, F15).
+// The query parameters with which a producer inside a task reports that its attempt is waiting for a job (F14, F15).
 
 import { z } from "zod";
 

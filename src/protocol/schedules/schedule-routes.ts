@@ -125,14 +125,14 @@ export const scheduleSchema = lazyObject(() => ({
 }));
 export type ScheduleView = z.infer<typeof scheduleSchema>;
 
-/** `changed` is false if the schedule was like this already. */
+/** `changed` is false if the schedule already had these settings. */
 const changedSchema = lazyObject(() => ({
   ...scheduleSchema.shape,
   changed: z.boolean(),
 }));
 export type ScheduleChangedView = z.infer<typeof changedSchema>;
 
-/** With `skipped`, `overlap: "skip"` has made no run, and this is the earlier job. */
+/** With `skipped`, no run was created because of `overlap: "skip"`, and this is the earlier job. */
 const runSchema = lazyObject(() => ({
   ...jobSchema.shape,
   skipped: z.literal(true).optional(),
@@ -141,7 +141,7 @@ export type ScheduleRunView = z.infer<typeof runSchema>;
 
 /** With its app's prefix, a stored name may be longer than one that can be set. */
 const params = z.object({ schedule: z.string().min(1) });
-/** A task token is left out, because a task that is broken into must not make itself last. */
+/** Task tokens are not accepted, so that a compromised task cannot use a schedule to gain persistent access. */
 const byOwner = {
   may: may.deploy,
   only: "A submitter may change and run only its own schedules.",

@@ -1,4 +1,5 @@
-// What callers, gateways and replicas agree on. It has no imports, so short commands can load it.
+// The HTTP conventions that callers, gateways and replicas share. This file has no imports, so short commands can load
+// it.
 //
 //   caller → gateway    `Skein-To: web` names a service, and any request follows. `Skein-Call: square` names a
 //                       function, and the request is a POST of one JSON value. Both need `Skein-Key`. Without
@@ -39,7 +40,7 @@ export const callBucketsMs = [
   0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 30_000, 60_000,
 ] as const;
 
-/** Names one attempt of one replica in tables and in what gateways say. */
+/** Identifies one attempt of one replica, in routing tables and in the heartbeats of gateways. */
 export function replicaId(job: number, task: number, attempt: number): string {
   return `${job}.${task}.${attempt}`;
 }

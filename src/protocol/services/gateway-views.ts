@@ -1,4 +1,5 @@
-// What a gateway says to the leader each second, and the table that it gets back (G1, G2).
+// The heartbeat that a gateway sends to the leader each second, and the routing table that it receives in response (G1,
+// G2).
 
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
@@ -13,11 +14,14 @@ export const serviceLoadSchema = z.object({
   calls: count,
   waiting: count,
   sockets: count,
-  /** A counter: the time that calls have spent at replicas or in line. Its slope is their average number. */
+  /**
+   * A counter: the total time that calls have spent at replicas or in the wait queue. Its rate of increase is the average
+   * number of calls.
+   */
   busyMs: z.number().min(0),
   /** Counters of the calls that have ended. */
   outcomes: z.partialRecord(z.enum(callOutcomes), count),
-  /** Counters, one for each of `callBucketsMs` and one for the rest. They do not include each other. */
+  /** Counters, one for each of `callBucketsMs` and one for the rest. They are not cumulative. */
   buckets: z.array(count).max(callBucketsMs.length + 1),
   /** A counter: the sum of the times in `buckets`. */
   sumMs: z.number().min(0),
@@ -26,9 +30,9 @@ export type ServiceLoad = z.infer<typeof serviceLoadSchema>;
 
 export const heartbeatSchema = z.object({
   incarnation: z.string().min(1).max(64),
-  /** It rises with each heartbeat of an incarnation. The leader ignores an older one. */
+  /** A sequence number that increases with each heartbeat of an incarnation. The leader ignores an older heartbeat. */
   n: count,
-  /** The time since its start by its own clock. With it, a delayed heartbeat does not look like a burst of calls. */
+  /** The gateway's uptime by its own clock. It keeps a delayed heartbeat from looking like a burst of calls. */
   uptimeMs: z.number().min(0).optional(),
   /** The table that the gateway uses. Null and 0 before the first. */
   journalId: z.string().max(256).nullable(),
@@ -59,7 +63,10 @@ const tableReplicaSchema = lazyObject(() => ({
   id: z.string(),
   task: z.int(),
   version: z.int(),
-  /** `sick` and `silent` are the last resort, in this order. The worker of a `silent` one is silent or lost. */
+  /**
+   * `sick` and then `silent` replicas are used only as a last resort. A replica is `silent` if its worker is unresponsive
+   * or lost.
+   */
   state: z.enum(["ready", "sick", "silent"]),
   /** An id in `workers`. */
   worker: z.string(),
@@ -83,7 +90,7 @@ const tableServiceSchema = lazyObject(() => ({
   /** A replica that is leaving is not listed. */
   replicas: z.array(tableReplicaSchema),
   replicasMax: z.int(),
-  /** It sleeps, or its first replica is starting. A call may then wait for `startMs`. */
+  /** The service has scaled to zero, or its first replica is starting. A call may then wait for up to `startMs`. */
   wakes: z.boolean(),
   /** For `service_down`: the first sentence of `why`. Empty while a replica is ready. */
   why: z.string(),
@@ -96,14 +103,14 @@ const tableWorkerSchema = lazyObject(() => ({
   /** See `ReplicaEndpoint`. */
   via: z.string(),
   pin: z.string(),
-  /** What this gateway shows at `via`. It ends with the worker's process. */
+  /** The grant that this gateway presents at `via`. It expires when the worker's process exits. */
   grant: z.string(),
 }));
 
 export const tableSchema = lazyObject(() => ({
   journalId: z.string(),
   index: z.int(),
-  /** An older copy of the journal was put back, so this table counts although its index is lower. */
+  /** The journal was restored from an older copy, so this table is valid although its index is lower. */
   rewound: z.boolean().optional(),
   /** The value of `Skein-Key`. */
   key: z.string(),
@@ -126,7 +133,7 @@ export const gatewaysSchema = lazyObject(() => ({
       network: z.string(),
       /** https://… for other machines, or null if the gateway listens on loopback only. */
       url: z.string().nullable(),
-      /** Null if `url` has a certificate that clients trust by themselves. */
+      /** Null if `url` has a certificate that clients trust without a pin. */
       pin: z.string().nullable(),
       /** It has the leader's newest table. */
       upToDate: z.boolean(),

@@ -1,5 +1,5 @@
-// What `skein autoscale` says to the leader each second, and what it learns. Each heartbeat is complete, so one that
-// is lost or repeated does no harm, and a new leader needs nothing from the old one.
+// The heartbeat that `skein autoscale` sends to the leader each second, and the leader's response. Each heartbeat has the
+// complete state, so a lost or repeated one does no harm, and a new leader needs nothing from the old one.
 
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
@@ -20,10 +20,12 @@ const some = <T extends z.ZodType>(item: T) =>
 
 const poolHeartbeatSchema = z
   .strictObject({
-    /** Tells one run of the command from another, and `on` is its host. */
+    /** Identifies one run of `skein autoscale`. `on` is its host. */
     command: name,
     on: name,
-    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last heartbeat. */
+    /**
+     * `serving`: a leader has granted it the pool's lease, which has not expired. `stopping`: this is its last heartbeat.
+     */
     state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
     min: count,
     max: count,
@@ -32,12 +34,12 @@ const poolHeartbeatSchema = z
       .record(name, z.int().min(0))
       .refine((all) => Object.keys(all).length <= limits.labelsMax, "too many amounts"),
     labels: labels.default({}),
-    /** The machines whose `add` script runs, and those that have only to join. */
+    /** The machines whose `add` script is running, and those that were added but have not joined yet. */
     adding: some(machine),
     asked: some(machine),
-    /** Workers whose machines have been removed. The leader forgets them, and ends their tokens. */
+    /** Workers whose machines have been removed. The leader removes them, and revokes their tokens. */
     removed: some(z.strictObject({ machine, incarnation: z.string().max(128) })),
-    /** The last failure, until it is overcome. */
+    /** The last failure, until it is resolved. */
     trouble: z
       .strictObject({ kind: z.enum(["add", "join", "remove"]), machine })
       .nullable()
@@ -54,10 +56,10 @@ const servingSchema = lazyObject(() => ({
   kind: z.literal("serving"),
   /** How long after sending this heartbeat the command may run scripts. */
   leaseMs: z.int(),
-  /** How many machines should be up or on their way. */
+  /** How many machines should be up or starting. */
   wanted: z.int(),
   workers: z.array(z.object({ machine, incarnation: z.string(), state: z.enum(memberStates) })),
-  /** Sentences about machines that differ from what the command says. */
+  /** Warnings about machines that differ from what the command has declared. */
   warnings: z.array(z.string()),
 }));
 export type PoolOrders = z.infer<typeof servingSchema>;
@@ -87,7 +89,7 @@ const pairsIn = (text: string) =>
 const demandQuery = z.strictObject({
   pool: name.default("default"),
   max: z.coerce.number().int().min(0).max(limits.poolMachinesMax).default(limits.poolMachinesMax),
-  /** These four say what one worker offers. They count only while the pool has none. */
+  /** These four parameters describe the resources of one worker. They are used only while the pool has no worker. */
   cpus: readAs("cores, such as 2 or 500m", (text) =>
     positive.parse(amountOf("cpu", text)),
   ).optional(),
@@ -107,7 +109,7 @@ const demandSchema = lazyObject(() => ({
   workers: z.int(),
   /** How many take tasks now. */
   up: z.int(),
-  /** The worker whose offer stands for all, or null if the pool has none. */
+  /** The worker whose resources are assumed for all of the pool's workers, or null if the pool has none. */
   like: z.string().nullable(),
 }));
 export type DemandView = z.infer<typeof demandSchema>;

@@ -1,5 +1,5 @@
-// The addresses at which replicas take calls on their own machine. A gateway dials what a worker says, so
-// masters accept only these forms. A stolen worker then cannot point gateways at a database or at Docker.
+// The addresses at which replicas accept calls on their own machine. A gateway dials the address that a worker reports,
+// so masters accept only these forms. A compromised worker then cannot point gateways at a database or at Docker.
 
 /** These ports lie below those that kernels pick for outgoing connections. */
 export const replicaPorts = { first: 20_000, count: 6_000 } as const;

@@ -23,9 +23,12 @@ const thousandths = z
 
 /** Omitted settings keep their current values. */
 export const serviceChangeSchema = z.strictObject({
-  // Each of these makes a new version, if it differs.
+  // A change to any of these fields creates a new version.
   code: codeSchema.optional(),
-  /** It goes with `code`, and new code without it has none. `required` has the `tool.` labels of its installers. */
+  /**
+   * The environment belongs to `code`, so new code that is sent without one has none. `required` has the `tool.` labels
+   * of its installers.
+   */
   environment: environmentSchema.extend({ required: labels.optional() }).optional(),
   /** A value of null removes the variable. The others stay. */
   env: z.record(envName, z.string().max(limits.serviceVariableCharsMax).nullable()).optional(),
@@ -47,17 +50,17 @@ export const serviceChangeSchema = z.strictObject({
     .regex(/^(\/[!-~]{0,1023})?$/, "a path such as /healthz")
     .optional(),
   stopFirst: z.boolean().optional(),
-  /** Makes a new version although nothing differs. */
+  /** Creates a new version even if nothing has changed. */
   restart: z.boolean().optional(),
 
-  // These make no version.
+  // These fields do not create a version.
   replicas: z
     .strictObject({ min: replicaCount, max: replicaCount })
     .refine(({ min, max }) => min <= max, "min must not exceed max")
     .optional(),
   /** "HOST/PATH", "HOST" or "/PATH". Replaces the entire list. */
   routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
-  /** Goes back to a kept version. It cannot be combined with what makes a new one. */
+  /** Rolls back to a retained version. It cannot be combined with the fields that create a new version. */
   version: z.int().min(1).optional(),
 });
 export type ServiceChangeInput = z.input<typeof serviceChangeSchema>;

@@ -110,11 +110,11 @@ export type ServiceDetailView = z.infer<typeof serviceDetailSchema>;
 
 export const serviceChangedSchema = lazyObject(() => ({
   ...serviceDetailSchema.shape,
-  /** The version that the request made or chose, or else the newest that runs. */
+  /** The version that the request created or selected, or else the newest running version. */
   version: z.int(),
   /** False if nothing differed. A repeated request gets the same value as the first. */
   changed: z.boolean(),
-  /** All replicas of `version` that fit are ready, or it has worked and now sleeps. */
+  /** All replicas of `version` that fit are ready, or the version has started successfully and has since scaled to zero. */
   done: z.boolean(),
 }));
 export type ServiceChangedView = z.infer<typeof serviceChangedSchema>;

@@ -7,7 +7,7 @@ import { bytes, flag, hash, matching, message, position, text, whole } from "../
 import type { RangeOrigin } from "../model.ts";
 import type { BatchOrder } from "../model/batching.ts";
 
-/** A job's id becomes a path on the worker. */
+/** The format is checked, because a job's id becomes part of a path on the worker. */
 const jobId = matching(jobIdPattern, "a job id");
 const task = whole.max(limits.tasksPerJobMax);
 const positive = whole.min(1);
@@ -27,13 +27,13 @@ export const welcome = message("welcome", {
   lostAfterMs: whole,
   /** The key with which this worker checks grants. */
   key: text,
-  /** The master's wall clock, in which grants end. */
+  /** The master's wall clock, against which grants expire. */
   wall: whole,
   /** Whether this master listens for other machines. */
   listens: z.boolean(),
-  /** The pin of the cluster's key, if this master listens. The worker writes it into passes. */
+  /** The pin of the cluster's key, if this master listens. The worker includes it in task tokens. */
   pin: text.exactOptional(),
-  /** The masters come and go, so the worker drops the addresses that none announces any more. */
+  /** The set of masters can change, so the worker drops the addresses that no master announces anymore. */
   disposable: flag,
 });
 
@@ -88,7 +88,7 @@ export const refuse = message("refuse", {
 
 // ── starting attempts ────────────────────────────────────────────────────────────────────
 
-/** One common start of a gang. All members get the same. */
+/** One round of a gang, in which all members start together. Every member receives the same value. */
 export const round = z.object({
   /** The key of the connections between members, in hex. */
   secret: text,
@@ -170,7 +170,7 @@ export const runRecord = z.tuple(
 /** Attempts to run. run-message.ts expands it into a `start`. */
 export const run = message("run", {
   term: whole,
-  /** Each is the JSON of a `JobKind`. As text, neither side has to encode or check it again. */
+  /** The JSON of each `JobKind`. Kinds are sent as text, so that neither side has to encode or validate one repeatedly. */
   kinds: texts,
   records: z.array(runRecord),
   /** These are first attempts that have just been assigned, and their tasks have no records of steps (Q2). */
@@ -230,7 +230,7 @@ export const cancel = message("cancel", {
 /** Report these attempts now if they are overdue, although their code is still running (H8). */
 export const abandon = message("abandon", { term: whole, ranges });
 
-/** These attempts fall asleep and lend their cpu and memory, or wake and take them back (F5). */
+/** These attempts begin to sleep and lend their cpu and memory, or wake and reclaim them (F5). */
 export const lend = message("lend", { term: whole, ranges, on: z.boolean() });
 
 /** Reports up to `n` are recorded, so the worker can forget them. */

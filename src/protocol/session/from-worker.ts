@@ -41,7 +41,10 @@ export const range = z.object({ job: whole, first: whole, count: whole, attempt:
 const ranges = z.array(range);
 const devices = devicesSchema.refine((all) => !devicesFault(all, {}), "not distinct names by kind");
 
-/** An outdated worker may send no more than this, and must learn why it is refused. */
+/**
+ * The minimal hello of any version. An outdated worker may send only these fields, and must still learn why it is
+ * refused.
+ */
 export const helloOfAnyVersion = message("hello", {
   protocol: versions,
   version: shortText,
@@ -57,7 +60,7 @@ export const hello = helloOfAnyVersion.extend({
   position: position.nullable(),
   /** The highest term that the worker has accepted, or 0. */
   term: whole,
-  /** The worker understands `rest` and `wake`. One of 0.11.0 does not. */
+  /** The worker supports `rest` and `wake`. A worker of 0.11.0 does not. */
   mayRest: flag,
 });
 
@@ -184,7 +187,7 @@ export const unstoredResult = z.object({
   why: text,
   /** The attempt has not ended, and its timeouts are paused (T5). */
   isRunning: flag,
-  /** One of its calls is waiting for room, so the leader lets it sleep (P12). */
+  /** One of the attempt's calls is waiting for capacity, so the leader lets the attempt sleep (P12). */
   awaitsRoom: flag,
 });
 
@@ -208,7 +211,7 @@ export const heldDevices = z.object({
   names: devices,
   /** The slot's latest attempt, which may have ended. */
   by: z.object(attempt).exactOptional(),
-  /** The slot was stopped or killed, and a process is left. */
+  /** The slot was stopped or killed, but one of its processes is still running. */
   isEnding: z.boolean(),
 });
 
@@ -268,7 +271,7 @@ export const logChunk = message("logChunk", {
 export const servingReplica = z.object({
   ...attempt,
   state: z.enum(["ready", "sick"]),
-  /** It is sick only because its checks get no answer in time, so it may be busy with a call. */
+  /** The replica is unhealthy only because its health checks time out, so it may just be busy with a call. */
   late: flag,
   local: text.refine(isReplicaAddress, {
     abort,
@@ -284,7 +287,10 @@ export const servingReplica = z.object({
     .max(limits.functionsMax, { abort }),
 });
 
-/** All replicas that have become ready here and still run. It follows each change and each registration. */
+/**
+ * All replicas on this worker that have become ready and are still running. It is sent after each change and each
+ * registration.
+ */
 export const serving = message("serving", {
   replicas: z.array(servingReplica),
   /** The port through which other machines reach them. Absent while the worker has none. */

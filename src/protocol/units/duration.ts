@@ -1,5 +1,5 @@
-// The one reader of durations, for programs, the command line, filters and the API. It takes the spellings of
-// Go, systemd, Slurm and ISO 8601, and refuses one that has two meanings.
+// The only parser of durations, for programs, the command line, filters and the API. It accepts the formats of Go,
+// systemd, Slurm and ISO 8601, and rejects a duration that is ambiguous.
 
 import { SkeinError } from "../errors.ts";
 
@@ -37,7 +37,7 @@ export function parseDuration(value: Duration, what = "duration"): number {
   const text = typeof value === "string" ? value.trim() : "";
   const ms = text === "0" ? 0 : (msOfWords(text) ?? msOfClock(text));
   if (ms === undefined) throw notA(what, "duration", value, adviceFor(text));
-  // Rounded to 0, it could mean "no limit".
+  // The value would be rounded to 0, which can mean "no limit".
   if (ms > 0 && ms < 0.5 && /[uµμn]s/.test(text))
     throw notA(what, "duration", value, "of 1ms or more");
   return checkMs(ms, value, what);

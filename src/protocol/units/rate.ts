@@ -21,7 +21,7 @@ export function parseRate(
     (typeof text === "string" && pattern.exec(text.trim())) || [];
   const periodMs = msOfWords(/^[a-z]+$/i.test(period) ? `1${period}` : period);
   if (periodMs === undefined) throw notA(what, "rate", text, 'such as "100/1m", "7/1s" or "1/90s"');
-  // The count is a whole number, so 1.5 in a second are 3 in two seconds.
+  // The count must be an integer, so 1.5 per second becomes 3 per two seconds.
   const [starts, scale] = [Number(`${whole}${fraction}`), 10 ** fraction.length];
   let periods = 1;
   while (periods < scale && (starts * periods) % scale !== 0) periods++;

@@ -1,4 +1,4 @@
-// The one reader of sizes, and of amounts such as cores. Anything unclear is rejected rather than guessed.
+// The only parser of sizes, and of amounts such as cores. Ambiguous input is rejected rather than guessed.
 
 import { notA } from "./duration.ts";
 

@@ -1,5 +1,6 @@
-// Reads the times that mean the same on every machine, for the command line, filters and the API: those with a
-// zone, and those before now. Only the command line knows its user's zone, and reads the rest (time-flag.ts).
+// Parses the times that do not depend on the local time zone, for the command line, filters and the API: times with a
+// zone, and durations before now. Only the command line knows its user's zone, so it parses all other times
+// (time-flag.ts).
 
 import { msOfWords } from "./duration.ts";
 
@@ -39,7 +40,7 @@ export function withIsoDay(typed: string): string {
 /** The start of a day such as "2026-11-17" in UTC. */
 export function midnightOf(day: string): number | undefined {
   const wall = /^\d{4}-\d\d-\d\d$/.test(day) ? Date.parse(day) : NaN;
-  // `Date.parse` takes 30 February for 2 March.
+  // `Date.parse` would accept 30 February as 2 March.
   return !Number.isNaN(wall) && new Date(wall).toISOString().startsWith(day) ? wall : undefined;
 }
 
