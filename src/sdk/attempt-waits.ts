@@ -1,5 +1,5 @@
-// Tells the slot, if there is one, that the running attempt is waiting for a job by its job id. The job can then run in
-// the attempt's permit (F15). A client with a task token announces its waits itself.
+// Notifies the slot, if there is one, that the running attempt is waiting for a job by its job id. The job can then
+// borrow the attempt's permit (F15). A client with a task token reports its waits itself.
 
 import type { Client } from "../client/index.ts";
 import { waitChannel, type WaitById } from "../client/named/connection-channel.ts";
@@ -9,7 +9,7 @@ export function whileWaiting<T>(client: Client, job: string, wait: () => Promise
   return stop ? wait().finally(stop) : wait();
 }
 
-/** The wait begins with the first read. `read` is told whether an attempt is the reader. */
+/** The wait begins with the first read. The argument of `read` says whether the reader is an attempt. */
 export function whileReading<Item>(
   client: Client,
   job: string,

@@ -1,5 +1,5 @@
-// Decides whether a command or a program means one of the joined clusters, and which. It never guesses.
-// This file is loaded only on a machine that has joined something.
+// Decides which of the joined clusters, if any, a command or a program should use. It never guesses. This file is loaded
+// only on a machine that has joined a cluster.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ import {
 import { readIntact, readJoined, rememberMasters, urlsOf, type Joined } from "./joined.ts";
 import { dialerFor, type Environment, type Located } from "./locate.ts";
 
-/** Its settings include those from variables. */
+/** These settings include the values of environment variables. */
 interface ClusterChoice extends ClusterSettings {
   readonly isTokenOption: boolean;
   readonly dataDir: string;
@@ -36,7 +36,7 @@ export async function chooseJoined(
   const { url: named, token: given, dataDir } = wanted;
   const joined = named ? await byName(named, wanted, env) : await byDefault(wanted, env);
   if (!joined) return undefined;
-  // SKEIN_TOKEN may hold the own token of a cluster on this machine, which must not go to a joined one.
+  // SKEIN_TOKEN may hold the token of a cluster that runs on this machine, which must not be sent to a joined cluster.
   const token =
     given && (wanted.isTokenOption || given.startsWith(tokenPrefix)) ? given : joined.token;
   checkToken(token, urlsOf(joined));
@@ -59,7 +59,7 @@ async function byName(
 ): Promise<Joined | undefined> {
   const file = personFiles(env).find((one) => clusterName(one) === named);
   if (file !== undefined) return readJoined(file);
-  // An address and a token of its own say everything.
+  // An explicit address and token fully specify the cluster, so no joined cluster is needed.
   if (token?.startsWith(tokenPrefix)) return undefined;
   const urls = parseAddresses(named);
   const all = readIntact(joinedFiles(dataDir, env));

@@ -1,8 +1,8 @@
-// Tells the task token that a worker has given to a command from the variables that the command's script has set.
+// Distinguishes the task token that a worker has given to a command from the variables that the command's script has set.
 //
-// A script may change `SKEIN_URL` or `SKEIN_TOKEN`, or name a cluster in another way. The task token must then not go
-// to that cluster, and the script's token must not go to the cluster of the task. So the worker repeats the
-// address in a third variable, and a client that means another cluster forgets what the worker has set.
+// A script may change `SKEIN_URL` or `SKEIN_TOKEN`, or select a cluster in another way. The task token must then not be
+// sent to that cluster, and the script's token must not be sent to the task's cluster. The worker therefore repeats the
+// address in a third variable, and a client that targets another cluster ignores the values that the worker has set.
 
 import { parseToken, taskTokenUrlName } from "../protocol/access/token.ts";
 import type { Environment } from "./locate.ts";
@@ -14,7 +14,7 @@ export interface CommandTaskToken {
   readonly isDefault: boolean;
 }
 
-/** A program without `SKEIN_SLOT` has been told to behave as it does outside a task. */
+/** A program that runs without `SKEIN_SLOT` is meant to behave as it does outside a task. */
 export function commandTaskToken(env: Environment): CommandTaskToken | undefined {
   const { [taskTokenUrlName]: url, SKEIN_TOKEN: token = "" } = env;
   if (!url || !env["SKEIN_SLOT"] || !parseToken(token)?.taskToken) return undefined;

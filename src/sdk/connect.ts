@@ -69,9 +69,9 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const slot = skeinSlot<Skein>();
   if (slot?.isApp && !namesOtherCluster(slot, options)) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
-  // A program without SKEIN_SLOT has been told to behave as it does outside a task.
+  // A program that runs without SKEIN_SLOT is meant to behave as it does outside a task.
   const env = process.env["SKEIN_SLOT"] ? process.env : withoutTaskToken(process.env);
-  // An empty option is refused, because it does not show whether the program means SKEIN_URL.
+  // An empty option is rejected, because it is unclear whether the program wants to fall back to SKEIN_URL.
   const hasAddress = /[^\s,]/.test(options.url ?? env["SKEIN_URL"] ?? "");
   if (!hasAddress) await allowOwnCluster(options, env);
   const laptop = hasAddress
@@ -145,7 +145,7 @@ function allowOwnCluster(options: ConnectOptions, env: Environment): Promise<voi
 }
 
 function locate({ url, token, dataDir }: ConnectOptions, env: Environment): Promise<Located> {
-  // It probably comes from an unset variable, and the default token may have more rights.
+  // An empty token probably comes from an unset variable. It is rejected, because the default token may have more rights.
   if (token?.trim() === "")
     throw invalid(
       "The token option is empty.",

@@ -14,7 +14,8 @@ export function skeinCheckFlowOptions(task: Task<never, unknown>, options: objec
   if ("undo" in options && options.undo !== undefined) checkUndo(task, options.undo);
   if ("undoRetry" in options && options.undoRetry !== undefined)
     checkUndoRetry(task, options.undoRetry);
-  // An import that is undefined, as in a cycle of modules, must not leave the task without its messages.
+  // An import can be undefined, as in a cycle of modules. That must be an error, or the task would silently get no
+  // messages.
   if ("subscribe" in options && Object(options.subscribe).kind !== "topic") {
     throw new SkeinError("invalid", `${task.name}: subscribe must be a topic.`, {
       hint: "Pass what defineTopic has returned. A task subscribes to one topic, so define a task for each.",
@@ -30,7 +31,7 @@ export function skeinCheckFlowOptions(task: Task<never, unknown>, options: objec
   }
 }
 
-/** The members of a policy from which a worker learns of the undo. */
+/** The fields of a policy that declare the undo to a worker. */
 export function skeinUndoPolicy(given: UndoRetry | undefined): object {
   if (!given) return { undo: true };
   // A policy crosses threads and processes as JSON.
@@ -69,7 +70,7 @@ function checkErrors(task: string, errors: unknown): void {
   );
 }
 
-/** A misspelled declaration would show only when it parks the jobs that it was meant for. */
+/** Without this check, a misspelled declaration would be noticed only when the affected jobs are parked. */
 function checkChanges(task: string, changes: unknown): void {
   const isName = (name: unknown): name is string => typeof name === "string" && name !== "";
   const isRecord = (value: unknown): value is object =>

@@ -29,7 +29,7 @@ export interface Joined {
   /** The URLs that the masters last reported. */
   readonly masters: readonly string[];
   readonly journalId?: string | undefined;
-  /** The hash of the invitation, to recognize a line that is pasted again. */
+  /** The hash of the invitation, to recognize a join command that is run a second time. */
   readonly invitation?: string | undefined;
   /** The host on which a worker last started. Releases before 0.10.0 did not record it. */
   readonly host?: string | undefined;
@@ -49,7 +49,10 @@ export function personFiles(env: Environment): string[] {
   return names.filter((name) => name.endsWith(extension)).map((name) => join(dir, name));
 }
 
-/** The file that has this host's worker, or would get it. Hosts with one home directory share the data directory. */
+/**
+ * The path of the file for this host's worker, whether or not it exists. Hosts that share a home directory also share the
+ * data directory.
+ */
 export function workerFile(dataDir: string, env: Environment): string {
   const [first, own] = [firstWorkerFile(dataDir), hostWorkerFile(dataDir, env)];
   if (existsSync(own)) return own;
@@ -57,7 +60,10 @@ export function workerFile(dataDir: string, env: Environment): string {
   return joined?.host === undefined || isOfThisHost(joined, env) ? first : own;
 }
 
-/** A worker is named after its host by default, which also identifies the host of an earlier release's worker. */
+/**
+ * Earlier releases did not record the host. Their workers are recognized by name, because a worker is named after its
+ * host by default.
+ */
 export function isOfThisHost({ host, name }: Joined, env: Environment): boolean {
   const names = [name, name.replace(/-[\da-f]{6}$/, "")];
   // The default name ignores SKEIN_HOSTNAME.
@@ -141,7 +147,7 @@ export function rememberMasters({ file, token }: Joined, urls: readonly string[]
   }
 }
 
-/** A token without a pin cannot recognize its cluster, so it goes only to the URL that the user gave. */
+/** A token without a pin cannot verify its cluster, so it is sent only to the URL that the user gave. */
 export function urlsOf({ url, masters, token }: Joined): string[] {
   if (parseToken(token)?.pin === undefined) return [url];
   return [url, ...masters.filter((master) => !isSameAddress(master, url))];

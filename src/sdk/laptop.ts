@@ -1,8 +1,8 @@
 // Starts a laptop cluster: `skein up` as a child process, by default in a temporary directory. `close` stops
 // it with a signal. If this process dies instead, the cluster exits because its stdin closes.
 //
-// A temporary cluster itself writes to this process's stderr what work it drops. That covers every way in which
-// this process can end, without a signal handler that would change how it does.
+// A temporary cluster reports the work that it discards by writing directly to this process's stderr. That works however
+// this process ends, and needs no signal handler, which would change how the process exits.
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { existsSync } from "node:fs";
@@ -98,7 +98,7 @@ function askToStop(child: ChildProcess): void {
   else child.kill("SIGTERM");
 }
 
-/** Waits without the event loop. In a container, the end of this process would kill the cluster in silence. */
+/** Waits synchronously. In a container, the exit of this process would kill the cluster before it could report anything. */
 function stopNow(child: ChildProcess, dataDir: string): void {
   askToStop(child);
   const never = new Int32Array(new SharedArrayBuffer(4));

@@ -1,5 +1,5 @@
-// Finds the cluster of a command or of `connect`. What client/resolver.ts does not find in the options and the variables
-// comes from the clusters that this machine has joined, or from the data directory.
+// Finds the cluster that a command or `connect` should use. Settings that client/resolver.ts does not find in the options
+// or the environment come from the clusters that this machine has joined, or from the data directory.
 
 import { join } from "node:path";
 import { parseAddresses } from "../client/address.ts";
@@ -10,7 +10,7 @@ import { dialerFor, mayHaveJoined, variablesOf, type Environment, type Located }
 
 export interface ClusterRequest extends ClusterSettings {
   readonly dataDir: string;
-  /** The user has named the data directory, and so does not mean a person's clusters. */
+  /** The user has specified the data directory, so the user's joined clusters are ignored. */
   readonly onlyDataDir?: boolean;
   /** The user has named the directory of a master, which overrides the variables. */
   readonly prefersDataDir?: boolean;

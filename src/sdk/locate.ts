@@ -14,7 +14,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export interface Located {
   readonly masters: readonly string[];
   readonly token: string;
-  /** Opens the connections on which the token is safe. */
+  /** Opens connections over which the token can safely be sent. */
   readonly dialer: Dialer;
   /** The addresses come from `skein join`. */
   readonly isJoined?: boolean;
@@ -33,7 +33,7 @@ export function configDir(env: Environment): string {
   return join(env["XDG_CONFIG_HOME"] || join(env["HOME"] || homedir(), ".config"), "skein");
 }
 
-/** The name by which hosts that share a data directory are told apart. */
+/** The name that distinguishes this host from others that share its data directory. */
 export function hostOf(env: Environment): string {
   return (env["SKEIN_HOSTNAME"] || hostname()).replace(/[^\w.-]/g, "-");
 }
@@ -54,10 +54,13 @@ export function workerFiles(dataDir: string): string[] {
   return names.filter((name) => /^joined(@|$)/.test(name)).map((name) => join(dataDir, name));
 }
 
-/** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
+/**
+ * Whether the folder holds tokens. A data directory can have any name, so it is also recognized by its files. Its
+ * contents also change constantly.
+ */
 export function holdsTokens(folder: string): boolean {
   if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
-  // This is `variablesFolderName`, whose module would slow down every command.
+  // This repeats `variablesFolderName`, because importing its module would slow down every command.
   if (basename(folder) === "skein-variables") return true;
   const has = (name: string) => existsSync(join(folder, name));
   if (has("token")) return has("masters") || has("journal.db") || has("joined-master");

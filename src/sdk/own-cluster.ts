@@ -1,7 +1,7 @@
 // Decides whether `connect` may start a cluster for a program that has given no address.
 //
-// Such a cluster accepts jobs and ends with the program. So whatever suggests that the program has meant another one
-// is refused, unless it passes `temporary: true`.
+// Such a cluster accepts jobs, but stops when the program exits. If anything suggests that the program meant to use
+// another cluster, `connect` therefore fails, unless the program passes `temporary: true`.
 
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -39,12 +39,15 @@ export async function checkOwnCluster(asked: ClusterChoice, env: Environment): P
   if (url) throw refuse(`one is running at ${url}`, `Set SKEIN_URL=${url} to use it, ${orOwn}`);
 }
 
-/** Whether the program has not asked for a cluster that discards its jobs. A directory keeps them for the next start. */
+/**
+ * Whether the cluster would discard its jobs although the program has not asked for that. With a data directory, jobs are
+ * kept for the next start.
+ */
 export function mayLoseWork({ temporary, dataDir }: ClusterChoice): boolean {
   return temporary !== true && dataDir === undefined;
 }
 
-/** The error for work that is planned for later, which such a cluster may not live to run. */
+/** The error for work that is scheduled for later, because such a cluster may stop before the work is due. */
 export function lostAtExit(what: string): SkeinError {
   const message = `${what} would be lost when this program exits, because connect() had no address and started a temporary cluster.`;
   return new SkeinError("invalid", message, { hint: `Set SKEIN_URL, ${orOwn}` });

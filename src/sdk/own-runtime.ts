@@ -3,7 +3,10 @@
 
 import { SkeinError } from "../protocol/errors.ts";
 
-/** For the launcher's environment. With a packager that is not recognized, it makes the first copy the last one. */
+/**
+ * Set in the launcher's environment. If a packager is not recognized, this mark stops the first copy of the application
+ * from starting another.
+ */
 export const launcherMark = { SKEIN_LAUNCHER: "1" };
 
 interface Runtimes {

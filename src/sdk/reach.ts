@@ -1,4 +1,4 @@
-// Finds an address of a cluster elsewhere that answers, or explains why none does.
+// Finds a responsive address of a remote cluster, or explains why there is none.
 
 import { isSilence, slowMasterHint } from "../client/transport.ts";
 import { delay } from "../lib/abort.ts";
@@ -22,7 +22,7 @@ const staggerMs = 200;
 
 /**
  * Returns the masters, beginning with the first that proves to have the cluster's key. The addresses are tried
- * side by side, because a machine that is off would otherwise cost every command a full timeout.
+ * concurrently, because a machine that is off would otherwise cost every command a full timeout.
  */
 export async function reach(cluster: Located, options: ReachOptions): Promise<string[]> {
   const { masters, dialer } = cluster;

@@ -67,7 +67,9 @@ class Reference<Value> implements Ref<Value> {
   }
 }
 
-/** A job that a submit has returned is not a retry, so the usual reference needs no lookup. */
+/**
+ * A job that a submit has returned is never a retry, so the usual reference needs no lookup to check for partial outputs.
+ */
 export function allOutputs<Output>(job: string, { isSubmitted = false } = {}): OutputsRef<Output> {
   return new Reference<Output[]>(job, undefined, !isSubmitted) as Ref<
     Output[]

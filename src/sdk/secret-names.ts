@@ -1,4 +1,4 @@
-// The variables that only a daemon may see, and the files that they name.
+// The secret environment variables that only a daemon may read, and the files that they refer to.
 
 import type { Environment } from "./locate.ts";
 

@@ -1,4 +1,5 @@
-// Tells an attempt which of its children it has seen fail. Such a failure is final once the task continues past it (F2).
+// Notifies an attempt when its task observes the failure of a child. Such a failure is final once the task continues past
+// it (F2).
 
 import type { Client } from "../client/index.ts";
 

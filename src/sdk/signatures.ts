@@ -12,7 +12,7 @@ import { removed } from "../options/checker/removed-names.ts";
 const wait = names("signal");
 const submit = { ...jobNames, ...names("key", "signal"), ...booleans("detached") };
 
-/** These are about one submit. A schedule has an `overlap` of its own, in its timing. */
+/** These options apply only to a single submit. A schedule has its own `overlap`, as part of its timing. */
 const notRepeated = ["key", "overlap", ...namesOf(refusedOptions("scheduled"))] as const;
 
 const scheduled = withRule({ ...without(submit, ...notRepeated), gangSize: true }, (given) => {

@@ -43,7 +43,8 @@ export interface SubmitOptions extends TaskPolicy, PerJobOptions {
 type Code = JobSpecInput["code"];
 
 /**
- * Builds everything except `after`. Without code the task goes by its name, and the master reads its definition.
+ * Builds everything except `after`. Without code, the task is identified by its name, and the master reads its
+ * definition.
  * @throws SkeinError `invalid` with the name of an invalid field.
  */
 export function toSpec(
@@ -55,7 +56,7 @@ export function toSpec(
     const named: object = Object.assign(toNamedSpec(task.name, submitted), {
       code: { kind: "app" },
     });
-    // Every submit route takes this form. The public type leaves it out, because programs switch over its `code`.
+    // Every submit route accepts this form. The public type omits it, because programs switch on the spec's `code`.
     return named as JobSpecInput;
   }
   if ("batch" in task.policy && task.policy.batch !== undefined) {

@@ -36,7 +36,7 @@ interface ReadEvent<Events, Rest extends unknown[]> {
   <Value = unknown>(name: NamesOf<Events, Value>, ...rest: Rest): Promise<Value | null>;
 }
 
-/** Without the type argument, a misspelled event would pass as a step. */
+/** The type argument is required, because otherwise a misspelled event name would be accepted as the name of a step. */
 type StopStep = <Value = never>(
   step: [Value] extends [never] ? never : string,
 ) => Promise<NoInfer<Value> | null>;

@@ -14,7 +14,7 @@ import { declarationOf, taskUsesOf } from "../options/limit-uses.ts";
 
 const fromInput = orScalar(names("from", "prefix"));
 
-/** A job may take the key from its definition, but a definition has nowhere to take it from. */
+/** A job may inherit the key from its definition, but a definition must specify the key itself. */
 const concurrency = withRule({ ...taskPolicyNames.concurrency, key: fromInput }, ({ key }) => {
   if (key !== undefined) return;
   throw new SkeinError("invalid", "concurrency requires a key, whose jobs share the limit.", {
@@ -24,7 +24,7 @@ const concurrency = withRule({ ...taskPolicyNames.concurrency, key: fromInput },
   });
 });
 
-/** A slot would skip anything else, and the task would get inputs that nothing has validated. */
+/** A slot would ignore an `input` that is not a schema, and the task would then get unvalidated inputs. */
 function checkSchema({ input }: Readonly<Record<string, unknown>>): void {
   if (input === undefined || input === null || "~standard" in Object(input)) return;
   throw new SkeinError(

@@ -1,4 +1,4 @@
-// Gives each warning once in a process, however many submits have its cause.
+// Emits each warning once per process, however many submits cause it.
 
 const warned = new Set<string>();
 

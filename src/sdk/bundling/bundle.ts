@@ -37,9 +37,9 @@ export interface Bundle {
   readonly hash: string;
   readonly bytes: Uint8Array;
   readonly exports: readonly string[];
-  /** They bring what `skein.files` and `skein.install` name. */
+  /** The layers that provide the files of `skein.files` and the packages of `skein.install`. */
   readonly layers: readonly LayerPlan[];
-  /** Where this machine has the same. */
+  /** The local paths of those files and packages on this machine. */
   readonly links: Labels;
   /** The packages outside the bundle whose changes its hash does not reflect. */
   readonly untracked: readonly string[];
@@ -64,7 +64,7 @@ export function bundleTask(task: Task<never, unknown>): Promise<Bundle> {
 /** A task keeps its first bundle, because later edits to the file do not change the loaded definition. */
 const ofTask = new WeakMap<Task<never, unknown>, Promise<Bundle>>();
 
-/** For a task that could be loaded only from this bundle. */
+/** Sets the bundle of a task that could be loaded only from that bundle. */
 export function keepBundle(task: Task<never, unknown>, bundle: Bundle): void {
   ofTask.set(task, Promise.resolve(bundle));
 }
@@ -91,7 +91,7 @@ async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
 
 interface Built {
   readonly bundle: Bundle;
-  /** Whether all files that the bundle was made from are as they were. */
+  /** Whether all source files of the bundle are unchanged. */
   readonly isCurrent: () => boolean;
 }
 
@@ -120,8 +120,8 @@ export async function bundleFile(file: string): Promise<Bundle> {
 }
 
 /**
- * Tries once more without the native packages, after `first` was thrown. They are never left out sooner, because one
- * may work in a bundle, and a changed bundle would break idempotency keys.
+ * Retries without the native packages, after the first try threw `first`. They are not excluded from the start, because a
+ * native package may work in a bundle, and a changed bundle would break idempotency keys.
  */
 export async function withoutNatives<T>(
   file: string,
@@ -131,7 +131,7 @@ export async function withoutNatives<T>(
   if (!(first instanceof SkeinError && first.code === "bundle_failed")) throw first;
   try {
     const loaded: string[] = [];
-    // A failed build has no list of inputs, so a plugin notes them.
+    // A failed build has no list of inputs, so a plugin collects them.
     await build(file, [], loaded).catch(() => {});
     const natives = nativeAmong(loaded);
     if (natives.length === 0) throw first;
@@ -176,7 +176,7 @@ async function build(
   for (const warning of warnings) warnOnce(warning);
   const { code, modules } =
     files.length > 0 ? withOwnPaths(text, built.metafile.inputs) : { code: text, modules: [] };
-  // A mention counts too, because `require(driver)` is no import that esbuild sees.
+  // Any mention of the package's name counts as a use, because esbuild does not detect `require(driver)` as an import.
   const names = [...new Set([...install, ...importers.keys()])];
   const isUsed = names.some((name) => text.includes(`"${name}"`) || text.includes(`"${name}/`));
   const packages = isUsed ? packagesLayer(project, names, importers) : undefined;
@@ -217,7 +217,7 @@ function noteLoads(loaded: string[]): Plugin {
   };
 }
 
-/** Unlike the time of a file's contents, that of its last change cannot be set back, as by `cp -p`. */
+/** Detects changes by ctime, because unlike mtime it cannot be set back, for example by `cp -p`. */
 function watch(files: readonly string[], since: number): () => boolean {
   const changes = () =>
     files.map((file) => statSync(file, { throwIfNoEntry: false })?.ctimeMs ?? 0);

@@ -1,5 +1,5 @@
-// Finds what works in a project, but not in its bundle, although esbuild says nothing. It reads esbuild's output,
-// which has few comments and one way to write each thing. Packages are not searched: most never run such code.
+// Finds code that works in a project but not in its bundle, and that esbuild does not warn about. It searches esbuild's
+// output, which has few comments and a normalized syntax. Packages are not searched, because most never run such code.
 
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
@@ -88,7 +88,7 @@ function baseConfig(config: string, base: string): string | undefined {
       const found = createRequire(config).resolve(name);
       if (found.endsWith(".json")) return found;
     } catch {
-      // The next spelling may exist.
+      // Try the next candidate path.
     }
   }
   return undefined;

@@ -1,4 +1,5 @@
-// Leaves the packages of `skein.external` out of a bundle. ../../files/bundle-packages.ts finds them again.
+// Excludes the packages of `skein.external` from a bundle. ../../files/bundle-packages.ts resolves them when the bundle
+// is loaded.
 
 import { hash } from "node:crypto";
 import { readFileSync, realpathSync } from "node:fs";

@@ -46,7 +46,7 @@ export async function loadTasks(
   });
 }
 
-/** A CommonJS module has its exports under `default`; slots look there, too. */
+/** A CommonJS module has its exports under `default`. Slots search there too. */
 function flat(exported: Record<string, unknown>): Record<string, unknown> {
   const { default: inner, ...others } = exported;
   if (typeof inner !== "object" || inner === null || isTask(inner)) return exported;
@@ -63,7 +63,7 @@ function checkNames(file: string, tasks: ReadonlySet<Task<unknown, unknown>>): v
   });
 }
 
-/** A loaded module may follow its links at any time, as when a schema reads a file. */
+/** The links are kept, because a loaded module may follow them at any time, for example when a schema reads a file. */
 const linked: string[] = [];
 
 function removeAtExit(folder: string): void {
@@ -83,7 +83,7 @@ async function importBundle(
   try {
     await writeFile(copy, bytes);
     withFoundPackages(copy, folder, links);
-    // The stack of an error then tells which package has thrown it.
+    // With source maps, an error's stack shows which package threw it.
     process.setSourceMapsEnabled(true);
     return (await import(pathToFileURL(copy).href)) as Record<string, unknown>;
   } catch (cause) {
@@ -94,7 +94,7 @@ async function importBundle(
     }
     const why = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     const hint = bundleHint(cause, copy);
-    // The rest is the package's own advice, which does not fit a bundle.
+    // Drop the rest of the message. It is the package's own advice, which does not apply to a bundle.
     const shown = hint === undefined ? why : why.split("\n", 1)[0];
     throw new SkeinError("bundle_failed", `${file} threw while loading: ${shown}`, {
       cause,

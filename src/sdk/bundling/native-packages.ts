@@ -1,4 +1,4 @@
-// Leaves the packages of `skein.install` out of a bundle, and plans the layer that brings them to workers.
+// Excludes the packages of `skein.install` from a bundle, and plans the layer that installs them on workers.
 
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { join } from "node:path";

@@ -1,11 +1,12 @@
-// Plans the layer of `skein.files`, and makes `import.meta` and `__dirname` of the project's modules lead into it.
+// Plans the layer of `skein.files`, and makes `import.meta` and `__dirname` in the project's modules point into that
+// layer.
 
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { checkPosix } from "../posix-only.ts";
 import { filesFolder } from "../../files/bundle-layers.ts";
 import { checkExists, invalid, type LayerPlan } from "../environments/layer-plan.ts";
 
-/** esbuild writes this for `import.meta`, so that the same words in a string stay as they are. */
+/** esbuild replaces `import.meta` with this marker, so that the same text inside a string is left unchanged. */
 export const metaMark = "skeinImportMeta";
 
 const marks = new RegExp(`\\b(?:${metaMark}|skeinDirname|skeinFilename)\\b`, "g");
@@ -18,7 +19,7 @@ const helper = `function skeinMetaOf(path) {
 }`;
 const neverSent = [".git", ".npmrc", ".skein", "node_modules"];
 
-/** Also returns the modules that ask where they are. `inputs` has the paths of all modules as its keys. */
+/** Also returns the modules that use their own location. The keys of `inputs` are the paths of all modules. */
 export function withOwnPaths(marked: string, inputs: object): { code: string; modules: string[] } {
   const modules = new Set<string>();
   let own: string | undefined;

@@ -52,8 +52,8 @@ export async function* download(
 }
 
 /**
- * Downloads the small ones of these files in shared requests, and returns their bytes by hash. It is only a
- * shortcut: a file that is not in the result must be downloaded alone, which also tells what is wrong.
+ * Downloads the small files among these in shared requests, and returns their bytes by hash. This is only an
+ * optimization. A file that is missing from the result must be downloaded individually, which also reports its error.
  */
 export async function downloadTogether(
   client: Client,
@@ -98,7 +98,7 @@ async function* resuming(client: Client, file: FileRef, { from, to }: Range, sig
       }
     } catch (error) {
       signal?.throwIfAborted();
-      // The client has already repeated a request that was refused.
+      // The client has already retried a refused request, so it is not retried here.
       if (error instanceof SkeinError) throw error.code === "not_found" ? gone(file, error) : error;
       cause = error;
     }

@@ -1,5 +1,5 @@
-// Makes the `StoredFile`s of a program, which read through a master. The code that does the work is loaded
-// on first use.
+// Creates a program's `StoredFile` objects, which read their data through a master. The download code is loaded on first
+// use.
 
 import type { Client } from "../../client/index.ts";
 import { closable } from "../../client/resume.ts";

@@ -1,4 +1,4 @@
-// Keeps values under names, and reads them back. A kept value travels as a line, like the input of a task.
+// Stores values under names, and reads them back. A kept value is encoded as one NDJSON record, like the input of a task.
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
@@ -37,7 +37,7 @@ export async function keep(
   await client.keep(name, line, { forMs, signal });
 }
 
-/** Stores JSON that is too long for the journal, and returns the line that stands for the value. */
+/** Stores JSON that is too long for the journal, and returns the line that refers to the value. */
 export async function lineFor(
   client: Client,
   json: Uint8Array,
@@ -45,7 +45,7 @@ export async function lineFor(
   signal?: AbortSignal,
 ): Promise<Uint8Array | string> {
   if (json.length <= limits.inlineBytesMax) return json;
-  // Making the line first refuses too many files before the upload.
+  // Build the line first, so that a value with too many files is rejected before the upload.
   const line = storedLine(json, createHash("sha256").update(json).digest("hex"), what);
   await put(client, json, { signal });
   return line;
@@ -91,7 +91,7 @@ export async function keptJson(
   try {
     return await filesOf(client, { signal })({ ...stored, encoding: "json", name }).text();
   } catch (error) {
-    // The name may have got a new value in the meantime, which freed the old one.
+    // The name may have been overwritten in the meantime, which freed the old value.
     const isGone = error instanceof SkeinError && error.code === "not_found";
     if (!isGone || (await client.kept(name, { signal })) === line) throw error;
     return keptJson(client, name, signal);

@@ -1,7 +1,7 @@
 // Stores a file, a folder, bytes or a stream in the cluster.
 //
-// A source that can be read twice is hashed first. So nothing is sent that the cluster has, and a failed
-// upload is repeated. A long stream is sent once, and hashed on the way.
+// A source that can be read twice is hashed first, so that data that the cluster already has is not sent, and a failed
+// upload can be retried. A long stream is sent once, and is hashed while it is sent.
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
@@ -57,7 +57,8 @@ export function put(
     );
     return refOf(source, { hash, size });
   };
-  // One producer may feed many streams, so a stream that waited for its turn could block the others forever.
+  // Streams bypass the concurrency limit. One producer may feed many streams, so a queued stream could block the others
+  // forever.
   return isStream(given) ? store() : limitPuts(client, options.signal, store);
 }
 
@@ -96,7 +97,10 @@ async function putTwice(client: Client, source: Source, options: PutOptions): Pr
     });
 }
 
-/** A file that is stored already needs no room. That is possible only if a worker stores so many bytes. */
+/**
+ * Fails early if the cluster has no room. A file that is already stored needs none, so the check passes if any worker
+ * stores at least that many bytes.
+ */
 async function checkRoom(client: Client, size: number, signal?: AbortSignal): Promise<void> {
   try {
     await client.checkUpload({ size }, { signal });
@@ -113,13 +117,13 @@ async function putOnce(client: Client, source: Source, options: PutOptions): Pro
     const head = await unlessAborted(readHead(chunks), options.signal);
     const read = async function* (): Chunks {
       if (head.length > 0) yield head;
-      // The producer may use its buffer again while the connection still sends it.
+      // Copy the chunk, because the producer may reuse its buffer while the connection is still sending it.
       for await (const chunk of chunks) yield Buffer.from(chunk);
     };
     const send = head.length <= heldBytesMax ? putTwice : sendOnce;
     return await send(client, { ...source, read }, options);
   } finally {
-    // A silent stream closes only after its next chunk, so nothing waits for it.
+    // An idle stream closes only after its next chunk, so the close is not awaited.
     chunks.return().catch(() => {});
   }
 }
@@ -157,7 +161,7 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
       yield chunk;
     }
   }
-  // Nothing of the stream is used up yet, so a task can still wait for room.
+  // None of the stream has been sent yet, so a task can still wait for room.
   await client.checkUpload({ size: heldBytesMax + 1 }, { signal: options.signal });
   const hint =
     "A stream cannot be replayed. Call put again, or pass a file: file uploads are retried automatically.";

@@ -1,4 +1,4 @@
-// Saves the files of a value below one folder, each under its name, with the layouts of commands' results.
+// Saves the files of a value into one folder, each under its name, and applies the layouts of command results.
 
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, rmSync } from "node:fs";
@@ -40,7 +40,7 @@ export interface SaveOutputsOptions {
 
 interface SaveOptions extends DownloadOptions {
   readonly onNote: (text: string) => void;
-  /** Finishes an earlier download: its whole files are kept, and its temporary files are removed. */
+  /** Resumes an earlier download: its complete files are kept, and its temporary files are removed. */
   readonly resuming?: ResumeState;
   /** Set if the files are part of a larger download, whose caller applies the times. */
   readonly times?: DownloadTimes;
@@ -77,7 +77,7 @@ export async function saveOutputs(
 export class FilesToSave {
   readonly #folder: string;
   readonly #isOneName: (a: string, b: string) => boolean;
-  /** The names that are taken, by a spelling without case and with composed accents. */
+  /** The names that are taken, keyed by their case-folded and Unicode-normalized form. */
   readonly #taken = new Map<string, string[]>();
   /** The last number given to a name, so that thousands of equal names take linear time. */
   readonly #numbers = new Map<string, number>();
@@ -117,7 +117,10 @@ export class FilesToSave {
     return { ...file, path: join(this.#folder, name) };
   }
 
-  /** Adds the outputs of a command under their keys, which the stored results of early releases do not repeat in the files. */
+  /**
+   * Adds the outputs of a command, named by their keys. In results that early releases stored, the files themselves have
+   * no names.
+   */
   addOutputs({ outputs, layout }: CommandOutputs): void {
     const named = Object.entries(outputs).map(
       ([name, file]) => [name, this.add({ ...file, mode: file.mode, name })] as const,
@@ -181,7 +184,7 @@ export class FilesToSave {
     for (let at = 0; at < files.length; at += limits.smallPayloadsMax) {
       const some = files.slice(at, at + limits.smallPayloadsMax);
       const small = await downloadTogether(client, some, options);
-      // Only a result with several small files goes without a sync, like the files of a folder.
+      // As for the files of a folder, the fsync is skipped if a result has several small files.
       const isSynced = some.filter(({ hash }) => small.has(hash)).length === 1;
       // An unpacked folder may contain links, so each path is checked again once the files before it are there.
       for (const file of some) {
@@ -281,7 +284,7 @@ async function hashAt(path: string, signal: AbortSignal | undefined): Promise<st
   }
 }
 
-/** Some file systems ignore the case of letters, or how an accent is spelled. Only a trial tells. */
+/** Some file systems ignore case or Unicode normalization in names. The only way to find out is to test the folder. */
 export function isOneNameIn(folder: string, a: string, b: string): boolean {
   const trial = tempPathIn(folder);
   try {

@@ -1,4 +1,4 @@
-// `ctx.checkpoint` and `ctx.lastCheckpoint`. A saved value travels as a kept value does.
+// Implements `ctx.checkpoint` and `ctx.lastCheckpoint`. A checkpoint is encoded and stored like a value of `skein.keep`.
 
 import type { Client } from "../../client/index.ts";
 import { decodeValue } from "../../values/decode.ts";

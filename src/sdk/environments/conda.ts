@@ -22,7 +22,8 @@ const printVariables = String.raw`BEGIN {
   }
 }`;
 
-// The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
+// The layer's folder already has files, so `create` would refuse it. An empty history makes it a valid prefix for
+// `install`.
 // With --quiet, micromamba would not say why it fails. Its `run` continues after a failed activation.
 // A fresh Miniconda refuses its default channels until somebody accepts their terms, which Skein must not do.
 const script = `set -e
@@ -91,7 +92,7 @@ function fromFile(path: string): LayerPlan {
     const hint = "Put local packages and includes into a requirements file, for --python.";
     throw invalid(`${path} references other local files, which would not be sent.`, hint);
   }
-  // The installers tell the formats apart by the ends of their names.
+  // The installers detect a file's format by its extension.
   const isYaml = /\.ya?ml$/i.test(path) || /^dependencies:/m.test(bare);
   const name = `packages${/-lock\.ya?ml$/.test(path) ? "-lock" : ""}.${isYaml ? "yml" : "txt"}`;
   const listed = isYaml ? (/^dependencies:(.*(\n([ -].*)?)*)/m.exec(bare)?.[1] ?? "") : bare;

@@ -1,4 +1,4 @@
-// What a recipe returns, and how recipes read the files of users.
+// The type that a recipe returns, and the helpers with which recipes read users' files.
 
 import { BadText, decodeSaved } from "../../lib/files/saved-text.ts";
 import { skeinSlot } from "../../protocol/data/slot-mark.ts";
@@ -37,7 +37,10 @@ export function checkExists(path: string, namedBy = "The environment"): void {
   throw invalid(`${namedBy} references ${path}, which does not exist.`, hint);
 }
 
-/** Returns the same text, and so the same hash, however an editor has saved it. It refuses passwords. */
+/**
+ * Returns normalized text, so that the hash does not depend on how an editor saved the file. It rejects a file that
+ * contains a password.
+ */
 export function readText(path: string, namedBy?: string): string {
   checkExists(path, namedBy);
   if (statSync(path).isDirectory())

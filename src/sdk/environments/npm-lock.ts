@@ -1,7 +1,8 @@
-// Cuts a package-lock.json down to what some packages need, on every platform.
+// Prunes a package-lock.json to the entries that the given packages need on any platform.
 //
-// The wanted packages move to the top, wherever a workspace or another package had them. Each entry then asks for
-// exactly the versions that it had, so npm needs neither the project's overrides nor its settings for peers.
+// The requested packages move to the top level, even if they were nested in a workspace or another package. Each entry
+// then requires exactly the versions that it had, so npm needs neither the project's overrides nor its peer dependency
+// settings.
 
 import { posix } from "node:path";
 import { type Manifest, needsOf } from "../../files/installed-packages.ts";
@@ -17,10 +18,10 @@ export interface Locked extends Manifest {
 /** The entries by their paths, such as "node_modules/sharp". */
 export type Lock = Readonly<Record<string, Locked>>;
 
-/** Only a circle of conflicting versions nests this deep. */
+/** Only a cycle of conflicting versions nests this deep. */
 const pathLengthMax = 2_000;
 
-/** Looks where Node would. */
+/** Resolves a package by searching the same folders as Node does. */
 export function pathIn(lock: object, from: string, name: string): string | undefined {
   return foldersAbove(from)
     .map((folder) => posix.join(folder, "node_modules", name))
@@ -72,7 +73,7 @@ export function exactly(alias: string, { name = alias, version = "" }: Manifest)
   return name === alias ? version : `npm:${name}@${version}`;
 }
 
-/** A package stays inside the one that had it, so that those which shared a copy still do. */
+/** A nested package stays inside its original parent, so that packages that shared one copy of it still do. */
 function locationFor(origins: Labels, at: string, name: string, path: string): string {
   const inside = (folder: string) => posix.join(folder, "node_modules", name);
   const seen = pathIn(origins, at, name);

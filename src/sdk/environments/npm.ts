@@ -19,7 +19,10 @@ import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { approvalsOf } from "./npm-approvals.ts";
 import { cutLock, exactly, type Lock, pathIn } from "./npm-lock.ts";
 
-/** npm succeeds when the download of an optional package fails, although that may be all of the native code. */
+/**
+ * npm reports success even if an optional package fails to download, although that package may contain all of the native
+ * code.
+ */
 const checkPlatform = `const isMusl = process.platform === "linux" && !process.report.getReport().header.glibcVersionRuntime;
 for (const [path, one] of Object.entries(require("./package-lock.json").packages)) {
   const fits = one.os?.includes(process.platform) && one.cpu?.includes(process.arch) && /musl/.test(path + one.libc) === isMusl;
@@ -119,7 +122,7 @@ interface Lockfile {
   readonly lock: Lock;
 }
 
-/** A lockfile further up counts only if the project is one of its workspaces. */
+/** A lockfile in a parent folder applies only if the project is one of its workspaces. */
 function lockfileOf(project: string, folder: string): Lockfile | undefined {
   const names = ["npm-shrinkwrap.json", "package-lock.json"];
   const file = names.map((name) => join(folder, name)).find(existsSync);
@@ -204,7 +207,8 @@ function pinned(wanted: NpmRequest): object {
   for (const { name, folder, manifest, parent } of all) {
     const range = (parent ? needsOf(parent)[name] : rangeOf(own, name)) ?? "";
     const isAddress = /^(?!npm:|catalog:).*[:/]/.test(range);
-    // A registry may have an unrelated package of this name. pnpm notes other sources in the folder's name.
+    // A registry may have an unrelated package of this name. If a package has another source, pnpm records it in the
+    // folder's name.
     const path = withSlashes(folder);
     const isForeign = /\/\.pnpm\/[^/]+(?:@[a-z]+\+|patch_hash)/.test(path) && !isAddress;
     if (isForeign || localRange.test(range) || !path.includes("/node_modules/"))

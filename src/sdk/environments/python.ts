@@ -72,7 +72,7 @@ function sentLine(found: PythonRequirements, line: string, file: string): string
     if (/^\w/.test(line) && !/^[^;]*==[^*;]+(;|$)/.test(line)) found.unpinned.push(target);
     return line;
   }
-  // Like pip, this looks for a package from the current folder, and for a folder of wheels beside the file first.
+  // Like pip, this resolves a package from the current folder, and searches for a folder of wheels beside the file first.
   const local = isLinks && existsSync(beside) ? beside : path;
   checkExists(local, file);
   return `${lead}./${addLocal(found, resolve(local))}${rest}`;

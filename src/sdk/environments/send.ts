@@ -25,7 +25,7 @@ interface Sending {
   readonly more?: readonly LayerPlan[] | undefined;
   /** Whether the job's results go into the cache. */
   readonly isCached?: boolean;
-  /** A deploy must see a file that was edited a moment ago. */
+  /** Bypasses the cache of recent uploads, because a deploy must include a file that was just edited. */
   readonly readsAgain?: boolean;
   readonly signal?: AbortSignal | undefined;
 }

@@ -8,8 +8,8 @@ import { warnOnce } from "../warn-once.ts";
 import { checkExists, invalid, readText, type LayerPlan, type PlannedFile } from "./layer-plan.ts";
 import { neverSent, virtualEnvironment } from "./virtual-environment.ts";
 
-// uv takes a lockfile for outdated if the settings lack one of its indexes, as on a worker that has a mirror. So the
-// check gets these indexes as the first argument, and the installation uses the locked URLs.
+// uv considers a lockfile outdated if the settings lack one of its indexes, as on a worker that uses a mirror. The check
+// therefore gets these indexes as its first argument, and the installation uses the locked URLs.
 const check = `export UV_PROJECT_ENVIRONMENT="$SKEIN_LAYER" UV_PYTHON="$SKEIN_LAYER/bin/python"
 UV_INDEX="$UV_INDEX $1" uv lock --locked
 shift
@@ -22,7 +22,10 @@ echo "skein: The installation from the locked URLs failed. Trying this worker's 
 uv export -q --frozen -o locked.txt "$@" > /dev/null
 uv pip install --no-deps -r locked.txt`;
 
-/** Stands in for an editable installation, with the task's own copy of the project. An edit then rebuilds nothing. */
+/**
+ * Emulates an editable installation, using the task's own copy of the project. Editing the project then does not rebuild
+ * the layer.
+ */
 const projectPaths = `import os, sys; os.path.isfile("pyproject.toml") and sys.path.extend(map(os.path.abspath, ["src", "."]))\n`;
 
 interface LockedPackage {
@@ -34,7 +37,7 @@ interface LockedPackage {
   readonly text: string;
 }
 
-/** `given` is a uv.lock or a pyproject.toml. That of a workspace's member selects the member. */
+/** `given` is a uv.lock or a pyproject.toml. The pyproject.toml of a workspace member selects that member. */
 export function uvProjectLayer(given: string): LayerPlan {
   const path = lockFor(given);
   const root = dirname(path);
@@ -42,7 +45,7 @@ export function uvProjectLayer(given: string): LayerPlan {
   const packages = packagesIn(lock);
   const member = memberFor(given, path, lock);
   const locals = localsOf(packages, path);
-  // The project is nested so deep that each "../" stays inside the layer.
+  // The project is nested deeply enough in the layer that every "../" in a local path stays inside the layer.
   const depth = Math.max(0, ...locals.map((local) => local.split("..").length - 1));
   const folder = `sent${"/project".repeat(depth)}`;
   const manifest = readText(join(root, "pyproject.toml"), path);
@@ -99,7 +102,10 @@ function lockFor(given: string): string {
   );
 }
 
-/** The member that `given` names. Otherwise, as in uv, the one around the current directory, unless the root brings it. */
+/**
+ * The workspace member that `given` names. If `given` is the root's lockfile, it is the member that contains the current
+ * directory, as in uv, unless the root depends on that member.
+ */
 function memberFor(given: string, path: string, lock: string): LockedPackage | undefined {
   const namesRootLock = basename(given) === "uv.lock" && resolve(given) === resolve(path);
   const at = withSlashes(relative(dirname(path), namesRootLock ? "." : dirname(given)));
@@ -113,7 +119,7 @@ function dependenciesOf(locked: LockedPackage | undefined): string {
   return /^dependencies = \[(.*?)^\]/ms.exec(locked?.text ?? "")?.[1] ?? "";
 }
 
-/** A root that has no dependencies only holds its members together, so it stands for all of them. */
+/** A root without dependencies exists only to group its members, so it selects all of them. */
 function selection(
   lock: string,
   root: LockedPackage | undefined,

@@ -1,4 +1,5 @@
-// The start of both Python recipes: it makes the layer a virtual environment, with the Python that the project pins.
+// The first part of both Python recipes. It turns the layer into a virtual environment with the Python version that the
+// project pins.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { readText, type PlannedFile } from "./layer-plan.ts";
 
 export const neverSent = [".git", ".venv", ".env", ".npmrc", "__pycache__", "node_modules"];
 
-// uv's own settings for a cache win over XDG_CACHE_HOME.
+// uv's own cache settings take precedence over XDG_CACHE_HOME.
 const enter = `set -e
 export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" UV_PYTHON_DOWNLOADS=never UV_COMPILE_BYTECODE=1
 cd "$1"
@@ -39,8 +40,9 @@ export function virtualEnvironment(
 }
 
 /**
- * pyenv pins a patch release, which few workers have and which selects the same packages as any other. A missing
- * version is only a warning, because the file may be meant for the submitter's machine, as is the name of a virtualenv.
+ * pyenv pins a patch release, but few workers have that exact release, and any other patch release selects the same
+ * packages. A missing version is only a warning, because the file may apply only to the submitter's machine, for example
+ * if it names a virtualenv.
  */
 function createPinned(request: string): string {
   const minor = /^\d+\.\d+(?=\.\d+$)/.exec(request)?.[0] ?? request;

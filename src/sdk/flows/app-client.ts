@@ -1,5 +1,5 @@
-// Opens the SDK for the calls of an app that do not use the task token of an attempt. They still go through the worker,
-// which knows the way to the leader and verifies its certificate.
+// Opens the SDK for an app's calls that do not use an attempt's task token. These calls are still routed through the
+// worker, which can reach the leader and verifies its certificate.
 
 import { createClient } from "../../client/client.ts";
 import type { NamedJobs } from "../../client/named/named-jobs.ts";

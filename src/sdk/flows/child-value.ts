@@ -1,5 +1,5 @@
-// Reads what an invoked child has achieved, for `invokeAllSettled` and for the undo of a parent that never collected
-// its results (Q17).
+// Reads the outcomes of an invoked child, for `invokeAllSettled` and for the undo of a parent that never collected the
+// child's results (Q17).
 
 import {
   deliveredOutcomes,
@@ -32,7 +32,7 @@ export async function childValue(skein: Skein, child: string) {
   return { value: outcomes.length > 1 || listLabel in run.labels ? results : results[0] };
 }
 
-/** They are in the order of the inputs. */
+/** Returns the outcomes in the order of the inputs. */
 export async function outcomesOf(skein: Skein, job: string, whole: boolean) {
   const outcomes: Outcome<unknown>[] = [];
   for await (const outcome of skein.job(job).outcomes({ whole })) outcomes.push(outcome);
@@ -44,7 +44,10 @@ export function recordedOutcome(outcome: Outcome<unknown>): RecordedOutcome {
   return unsuccessfulOutcome(outcome.state, outcome.error);
 }
 
-/** The child itself has ended before the undo began. A manual retry may not have, and an undo cannot wait for that. */
+/**
+ * The child itself ended before the undo began. A manual retry of it may still be running, and an undo cannot wait for
+ * that.
+ */
 async function lastRunOf({ client }: Skein, child: string): Promise<JobView> {
   let run = await client.job(child);
   while (run.retriedBy !== undefined) {

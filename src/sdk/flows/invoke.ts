@@ -22,7 +22,7 @@ interface Invocation {
   readonly isSettled?: boolean;
 }
 
-/** With these, the job would not be a child that only its step decides about. */
+/** An invoke rejects these options, because only its step may control the identity and the lifetime of its child. */
 const refused = [
   "key",
   ...namesOf(refusedOptions("child")),
@@ -34,7 +34,7 @@ const refused = [
 export async function submitInvoked(skein: Skein, invocation: Invocation): Promise<string> {
   const { name, input, isMany } = invocation;
   const task = invokedTask(invocation);
-  // The submit checks them.
+  // The cast is safe, because the submit validates the options.
   const given = (invocation.options ?? {}) as SubmitOptions;
   const mayLookSingle = isMany && (!Array.isArray(input) || input.length === 1);
   const labels = {
@@ -73,7 +73,10 @@ export function invokedTask(invocation: Invocation): Task<unknown, unknown> {
   );
 }
 
-/** With `whole`, the child may be a retry, and the successes of its earlier runs are in their places (Q14). */
+/**
+ * With `whole`, the child may be a retry, and the successes of its earlier runs are included at their original positions
+ * (Q14).
+ */
 export async function invokedResults(
   skein: Skein,
   child: string,
@@ -91,7 +94,9 @@ export async function invokedResults(
   }
 }
 
-/** Recorded outcomes are final. So each input must have one, and none may be due to the parent's own end. */
+/**
+ * Recorded outcomes are final, so every input must have an outcome, and no outcome may be caused by the parent's own end.
+ */
 async function settledOutcomes(skein: Skein, child: string, whole: boolean): Promise<unknown[]> {
   const [{ incomplete }, outcomes] = await Promise.all([
     skein.client.job(child),

@@ -19,7 +19,10 @@ type JobOptions = NonNullable<Parameters<Client["job"]>[1]>;
 const limitPolls = limitPerClient(limits.slotConnectionsMax / 4);
 const pollMs = 250;
 
-/** The permits belong to the slot, as the connections do. The other half is for submits and multiplexed waits. */
+/**
+ * The permits belong to the slot, as the connections do. Half of the connections are left for submits and multiplexed
+ * waits.
+ */
 const slot = { free: limits.slotConnectionsMax / 2, queue: new Set<() => void>() };
 
 /** Returns undefined if all permits are taken. Releasing a second time does nothing. */
@@ -36,7 +39,7 @@ export function takePollPermit(): Release | undefined {
   };
 }
 
-/** Sends a long poll if a permit is free. Otherwise it pauses, and sends the one that is answered at once. */
+/** Sends a long poll if a permit is free. Otherwise it pauses, and then sends a poll that returns immediately. */
 export async function pollWithPermit<T>(
   poll: (mayWait: boolean) => Promise<T>,
   signal: AbortSignal | undefined,

@@ -1,5 +1,5 @@
 // Sends the files of `ctx.put` to the cluster when a child or a kept value needs them. Until then such a file
-// may exist only on the parent's worker, where no master knows of it.
+// may exist only on the parent's worker, and the masters do not know of it.
 
 import type { Client } from "../../client/index.ts";
 import type { FileRef } from "../../protocol/data/values.ts";

@@ -1,4 +1,4 @@
-// A slot's connections to the leader. All its attempts share them, so a warm slot dials nothing.
+// A slot's connections to the leader. All its attempts share them, so a warm slot need not open a new connection.
 
 import type { CallerOptions } from "../../client/calls.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
@@ -15,7 +15,7 @@ export type AttemptAccess = Pick<
   readonly freshWall?: number | undefined;
 };
 
-/** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
+/** Keyed by pin. A cluster gets its pin when it first listens on a network, which may happen during a slot's lifetime. */
 const transports = new Map<string | undefined, NodeTransport>();
 
 /** The options of a caller that has an attempt's task token. */
@@ -31,11 +31,11 @@ export function callerOptionsOf(access: AttemptAccess): CallerOptions {
   };
 }
 
-/** The way to the leader that comes with a task token. */
+/** The route to the leader that is provided with a task token. */
 export function routeOf(route: Pick<Parent, "url" | "token" | "transport">) {
   const { url, token } = route;
   const transport = route.transport ?? transportFor(token).transport;
-  // The worker knows the way to the leader, which this process may not be able to dial.
+  // Requests always go through the worker, because this process may not be able to reach the leader directly.
   return { masters: [url], accepts: () => false, transport };
 }
 

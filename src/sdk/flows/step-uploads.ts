@@ -19,7 +19,10 @@ export class StepUploads {
   readonly #client: Client;
   readonly #files: PutFiles;
   readonly #small: SmallUploads;
-  /** The JSON of each line that is not recorded yet. An upload that nothing names may not outlast an outage. */
+  /**
+   * The JSON of each line that is not recorded yet. It may be needed again, because an unreferenced upload can be freed
+   * during an outage.
+   */
   readonly #unrecorded = new Map<string, readonly Uint8Array[]>();
 
   constructor(options: CallerOptions, access: AttemptAccess) {
@@ -41,7 +44,7 @@ export class StepUploads {
 
   async #store(text: string, name: string, parts: readonly Buffer[]): Promise<string> {
     const bytes = Buffer.from(text);
-    // Making the line first refuses too many files before the upload.
+    // Build the line first, so that a value with too many files is rejected before the upload.
     const what = `The value of step ${JSON.stringify(name)}`;
     const line = storedLine(bytes, hash("sha256", bytes), what);
     const all = [...parts, bytes];

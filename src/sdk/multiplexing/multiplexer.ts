@@ -8,7 +8,10 @@ import { jobIdPattern } from "../../protocol/ids.ts";
 import { setMultiplexed } from "./registry.ts";
 import { SubmitSender, type Submitter } from "./submit-sender.ts";
 
-/** An attempt retries without a limit, so it tries to open the waits of others for no longer than this. */
+/**
+ * An attempt normally retries without a limit. When it opens a wait that other attempts share, it retries only for this
+ * long.
+ */
 const sharedRetryMs = 5_000;
 
 export class RequestMultiplexer {

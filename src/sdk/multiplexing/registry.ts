@@ -10,7 +10,10 @@ export interface Receipt extends Pick<
   SubmittedView,
   "id" | "state" | "tasks" | "isNew" | "skipped" | "outcome"
 > {
-  /** Set while the submit's response still waits. It has no record if that wait is over first, and never rejects. */
+  /**
+   * Set while the submit's response is still waiting for the job. It resolves to undefined if that wait expires first,
+   * and never rejects.
+   */
   readonly ending?: Promise<EndedRecord | undefined> | undefined;
 }
 

@@ -11,7 +11,7 @@ import {
   type ValueSource,
 } from "./outcomes.ts";
 
-/** Stored values fetched at once. */
+/** The number of stored values that are fetched concurrently. */
 const fetchesMax = 8;
 
 /** Results by task; throws `task_failed` for the first task that did not succeed. */

@@ -77,7 +77,7 @@ export async function lineageOf(
     const older = await client.job(retryOf, options).catch((error: unknown) => {
       throw forgotten(retryOf, lineage[0], error);
     });
-    // `again` has repeated a success, and replaces its result.
+    // A retry with `again` has rerun a successful job, and replaces its result.
     if (older.state === "succeeded" && newer.tasks > 0) break;
     lineage = [older.id, ...lineage];
     newer = older;
@@ -85,7 +85,7 @@ export async function lineageOf(
   return lineage;
 }
 
-/** The new run of a submitted child has the earlier results itself (F2). */
+/** The new run of a submitted child already includes the results of its earlier runs (F2). */
 function hasAllTasks({ childOf, labels }: JobView): boolean {
   return childOf !== undefined && !(stepLabel in labels);
 }

@@ -28,7 +28,7 @@ export interface FunctionCall {
   readonly makeFile: MakeFile;
 }
 
-/** Node fires a longer timer at once. */
+/** The longest delay that setTimeout supports. Node fires a longer timer immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
 export async function callFunction(gateways: GatewayCalls, call: FunctionCall): Promise<unknown> {

@@ -24,7 +24,7 @@ export interface ServedCode {
   /** It is uploaded only if the cluster lacks it. */
   readonly bundle?: Payloads;
   readonly layers?: readonly LayerPlan[];
-  /** Says how the next deploy could send less. */
+  /** Advice on how to make the next deploy's upload smaller. */
   readonly hint?: string | undefined;
 }
 

@@ -31,9 +31,9 @@ export function sendChange(
 }
 
 /**
- * The master ends this wait, because a version that does not start fails after a time.
+ * This wait needs no timeout, because the master eventually fails a version that does not start.
  *
- * @throws SkeinError `start_failed`, or `conflict` if another deploy took its place
+ * @throws SkeinError `start_failed`, or `conflict` if another deploy has superseded this one
  */
 export async function untilDone(
   client: Client,
@@ -49,8 +49,8 @@ export async function untilDone(
 }
 
 /**
- * Waits briefly until the gateways know what the leader knows, so that the next call finds the new version.
- * `gateways` are those that the leader hears. `warning` is a warning if any may not have the change.
+ * Waits briefly until the gateways have the leader's routing table, so that the next call reaches the new version.
+ * `gateways` lists those that send heartbeats to the leader. `warning` is set if any gateway may not have the change.
  */
 export async function informGateways(
   client: Client,
@@ -60,7 +60,7 @@ export async function informGateways(
   let { items } = await client.gateways({ signal, waitMs: limits.gatewayWaitMs });
   const end = performance.now() + limits.gatewaySilentMs;
   const isHeard = ({ silentMs }: { silentMs: number }) => silentMs < limits.gatewaySilentMs;
-  // Other services change the table too, so a gateway need not have the newest at the last poll.
+  // Other services change the table too, so a gateway counts as informed if it was up to date at any poll.
   const informed = new Set<string>();
   const behind = () => items.filter(({ id }) => !informed.has(id));
   for (;;) {

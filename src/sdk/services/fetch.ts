@@ -63,7 +63,7 @@ export async function fetchService(
       signal: own.signal,
       read: async (response, received) => {
         if (response.status > statusMax) {
-          // Aborting closes the connection, and keeps this error from being taken for a break.
+          // Aborting closes the connection, and keeps this error from being mistaken for a broken connection.
           own.abort(oddStatus(service, response.status));
           throw abortReason(own.signal);
         }

@@ -32,7 +32,10 @@ export interface GatewayCall<T> {
   /** What a caller can do to make such a call repeatable. */
   readonly repeatHint: string;
   readonly signal: AbortSignal | undefined;
-  /** Gets every response but the gateway's own errors. An error other than a SkeinError counts as a break. */
+  /**
+   * Receives every response except the gateway's own errors. If it throws anything but a SkeinError, the connection
+   * counts as broken.
+   */
   readonly read: (response: TransportResponse, headers: HttpHeaders) => Promise<T>;
 }
 

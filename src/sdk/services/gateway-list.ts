@@ -19,7 +19,7 @@ export interface Link {
   readonly pool: HttpPool;
   /** The calls of this program that wait for its response. */
   calls: number;
-  /** It gets calls only if no other gateway is left, until this time. */
+  /** Until this time, the gateway gets calls only if no other gateway is available. */
   avoidedUntil: number;
 }
 
@@ -56,7 +56,7 @@ export class GatewayList {
     return this.#closing.signal.aborted;
   }
 
-  /** Takes turns among the gateways with the fewest calls, so one that hangs soon gets no more. */
+  /** Chooses round-robin among the gateways with the fewest pending calls, so that a hung gateway soon gets no more. */
   choose(tried: ReadonlySet<Link> | undefined): Link | undefined {
     const now = performance.now();
     if (!this.isEmpty && now - this.#askedAt > limits.gatewayListMs) this.renewSoon();
@@ -115,7 +115,7 @@ export class GatewayList {
       link.avoidedUntil = gateway.silentMs < limits.gatewaySilentMs ? 0 : Infinity;
       next.set(name, link);
     }
-    // A new leader knows no gateway until it has heard from one.
+    // Keep the old list, because a new leader lists no gateways until it has received their heartbeats.
     if (next.size === 0) return;
     this.#byAddress = next;
     this.#links = [...next.values()];

@@ -9,7 +9,7 @@ import { sizeText } from "../../text/format.ts";
 import { invalid, type LayerPlan } from "../environments/layer-plan.ts";
 import { npmLayer } from "../environments/npm.ts";
 
-/** Less than this is sent faster than it is installed. */
+/** Below this size, uploading the packages is faster than installing them. */
 const largeBytes = 50 * 2 ** 20;
 
 /** Installed development packages count too, because start scripts often use them. @throws SkeinError `invalid` */

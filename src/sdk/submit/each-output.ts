@@ -45,7 +45,7 @@ export async function warnIfPartial(
   );
 }
 
-/** The submit decides whether such a job may be referred to. */
+/** Ignores these errors, because the submit itself decides whether a missing or forbidden job may be referenced. */
 function unlessUnreadable(error: unknown): undefined {
   if (error instanceof SkeinError && ["not_found", "forbidden"].includes(error.code)) return;
   throw error;

@@ -70,7 +70,7 @@ export async function feed(
   }
 }
 
-/** After an abort nobody awaits the promise that was taken last. */
+/** Prevents an unhandled rejection, because after an abort nothing awaits the last promise that was taken. */
 function markHandled(input: PromiseLike<unknown>): Promise<unknown> {
   const promise = Promise.resolve(input);
   promise.catch(() => {});

@@ -185,7 +185,7 @@ export class PartBuilder {
     this.#addValue(this.#isCommand ? this.#encode(result.value ?? null, index) : json, index);
   }
 
-  /** Workers take only whole ids, because a prefix may fit a second job by the time the task runs. */
+  /** Workers accept only full ids, because a prefix may match a second job by the time the task runs. */
   async #addResolving(json: string, index: number): Promise<void> {
     this.#refs = await Promise.all(
       this.#refs.map(async (ref) => ({ ...ref, job: await this.#wholeId(ref.job) })),
@@ -294,7 +294,7 @@ function isLong(line: string): boolean {
   return line.length * 3 > limits.inlineBytesMax && Buffer.byteLength(line) > limits.inlineBytesMax;
 }
 
-/** What of a task decides how its inputs are read. */
+/** The fields of a task that determine how its inputs are read. */
 export type InputRules = Pick<Task<never, unknown>, "kind" | "input" | "command">;
 
 /**

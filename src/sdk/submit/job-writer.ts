@@ -42,7 +42,7 @@ export interface JobPlan {
   readonly hasInputKeys?: boolean;
   /** The step that submits such a job. */
   readonly step?: string | undefined;
-  /** Tells the cluster about the task, if it does not know its name. */
+  /** Declares the task to the cluster, if the cluster does not know its name. */
   readonly declare?: (() => Promise<void>) | undefined;
   /** The clock for polling an open job. */
   readonly clock?: Clock;
@@ -66,7 +66,7 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
   "part_gap",
 ]);
 
-/** Ends the writing of a job that was not made, because an earlier one has its unique name. */
+/** Thrown to stop writing a job that was not created, because an earlier job has the same unique name. */
 export class Skipped extends Error {
   readonly job: SubmittedView;
 
@@ -87,7 +87,7 @@ export class JobWriter {
   /** The parts in flight, oldest first. These promises never reject. */
   #inFlight: Promise<void>[] = [];
   #last: Promise<void> = Promise.resolve();
-  /** Aborted with the first failure. A job in one request needs none. */
+  /** Aborted at the first failure. A job that is sent in one request needs no controller. */
   #failing: AbortController | undefined;
   #stopPolling = () => {};
   /** The spec of the key's existing job, if it differs from ours only in how it was packed. */
@@ -118,8 +118,8 @@ export class JobWriter {
     this.failed.throwIfAborted();
     const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
-    // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
-    // It also shows whether a `skein map` repeats one that still runs.
+    // The first part keeps the files of a command or a layer from being freed, so it must reach the master together with
+    // the job. It also shows whether a `skein map` duplicates a map that is still running.
     const isMap = resumeLabel in (this.#plan.spec.labels ?? {});
     const needsPart =
       hasFiles || environment !== undefined || this.#plan.hasInputKeys === true || isMap;
@@ -218,7 +218,10 @@ export class JobWriter {
     return job;
   }
 
-  /** A refusal does not show the variables of the key's job, so those of 0.8.0 are tried last. */
+  /**
+   * A `key_reused` error does not show the variables of the existing job, so the last resort is to resubmit with the
+   * variables that 0.8.0 would have sent.
+   */
   async #submitted<Job>(send: () => Promise<Job>): Promise<Job> {
     try {
       return await this.#repacked(send);

@@ -1,4 +1,4 @@
-// Sends the submits of one ordered key one after another. A job gets its position in the key's line when it reaches the
+// Sends the submits of one ordered key sequentially. A job gets its position in the key's wait queue when it reaches the
 // leader, so a small input would otherwise overtake one that must be uploaded first.
 
 import { unlessAborted } from "../../lib/abort.ts";
@@ -7,7 +7,10 @@ import type { TaskPolicy } from "../../options/policy.ts";
 
 type Keyed = Pick<TaskPolicy, "concurrency">;
 
-/** The leader decides on a key that comes from the input. This only tells which submits must keep their order. */
+/**
+ * The leader determines a key that comes from the input. This function only identifies the submits that must stay in
+ * order.
+ */
 export function orderedKeyFor(
   definition: Keyed,
   options: Keyed,

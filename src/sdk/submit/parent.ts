@@ -9,13 +9,16 @@ import type { Task } from "../task.ts";
 
 /** A slot provides this. */
 export interface Parent {
-  /** The address that leads to the leader, and the attempt's task token. */
+  /** The address through which the leader is reached, and the attempt's task token. */
   readonly url: string;
   readonly token: string;
   /** Replaces the connections that the attempts of this process share. */
   readonly transport?: Transport | undefined;
   readonly traceparent: string | undefined;
-  /** Set while a master of 0.11.0 may lead. That finds a child by the bytes of its input, which a date's spelling would change. */
+  /**
+   * Set while a master of 0.11.0 may lead. Such a master finds a child by the bytes of its input, which the newer
+   * encoding of dates would change.
+   */
   readonly sendsDatesAsText?: boolean | undefined;
   /** Aborted, with `attempt_over`, when the attempt ends or is aborted. */
   readonly over: AbortSignal;
@@ -23,7 +26,7 @@ export interface Parent {
   readonly returned: AbortSignal;
   /** Called when a master says that the attempt is over, which its worker may not know yet. */
   readonly onGivenUp: (error: Error) => void;
-  /** Lets calls wait out an outage. A replica has none. */
+  /** Lets calls wait until an outage ends. It is undefined in a replica. */
   readonly patience: OutageTolerance | undefined;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
@@ -31,7 +34,10 @@ export interface Parent {
   readonly step: () => string;
   /** Called when the task learns that a job has not succeeded. */
   readonly onFailureSeen: (job: string) => void;
-  /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
+  /**
+   * Returns the hash of the parent's bundle, or undefined if the task belongs to the parent's app. @throws SkeinError
+   * `unknown_task`
+   */
   readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
   /** Only a hosted worker has this, because its children may belong to a process that has never started (U12). */
   readonly declareChild?:

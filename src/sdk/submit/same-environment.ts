@@ -25,7 +25,7 @@ export function withEarlierRecipes(
   return layers.some((layer, i) => layer !== own.layers[i]) ? { ...own, layers } : undefined;
 }
 
-/** The user's files stay ours, so the master still refuses the submit if they have changed. */
+/** Keeps the current versions of the user's files, so that the master still rejects the submit if they have changed. */
 function asEarlier(own: SentLayer, known: Layer | undefined): SentLayer {
   if (!known?.prepare || known.name !== own.name || !recipes.includes(own.name)) return own;
   if (known.prepare[2] === own.prepare?.[2]) return own;

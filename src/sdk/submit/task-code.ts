@@ -10,7 +10,7 @@ import type { Parent } from "./parent.ts";
 import type { Payloads } from "./uploads.ts";
 
 export interface TaskCode {
-  /** Undefined for a task of an app, which goes by its name. */
+  /** Undefined for an app's task, which is identified by its name. */
   readonly code: JobSpecInput["code"] | undefined;
   readonly bundle: Payloads;
   /** The layers that the bundle needs. */

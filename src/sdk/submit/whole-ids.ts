@@ -1,10 +1,13 @@
-// Finds the whole id of a job that a program names by a prefix, as in `skein.job("4f2a").outputs`.
+// Finds the full id of a job that a program identifies by a prefix, as in `skein.job("4f2a").outputs`.
 
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { jobIdPattern } from "../../protocol/ids.ts";
 
-/** The returned function asks once for each prefix. One that fits no job stays, so that the submit is refused. */
+/**
+ * The returned function looks up each prefix once. A prefix that matches no job is returned unchanged, so that the submit
+ * is rejected.
+ */
 export function wholeIds(client: Client, signal: AbortSignal | undefined) {
   let known: Map<string, Promise<string>> | undefined;
   const find = async (prefix: string): Promise<string> => {

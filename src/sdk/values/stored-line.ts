@@ -1,5 +1,5 @@
-// Writes the line that stands for a stored value. A master cannot see into the value, so the line lists its
-// files. Otherwise they could be freed while a job or a name needs them.
+// Writes the line that refers to a stored value. A master does not read the value, so the line lists the value's files.
+// Otherwise they could be freed while a job or a name needs them.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -20,7 +20,7 @@ export function storedLine(json: Uint8Array, hash: string, what: string): string
       hint: "Store them as one directory with put({ path }), or pass results on as job.outputs.",
     });
   }
-  // The names only improve messages, so a long list goes without them.
+  // The names only improve messages, so they are omitted from a long list.
   const named = lineOf({ stored, files });
   if (named.length <= limits.inlineBytesMax) return named;
   const brief = files.map((file) => ({ $skein: file.$skein, hash: file.hash, size: file.size }));
