@@ -1,10 +1,14 @@
-// Ties an invalid call to the attempt of `runTask` that makes it, as a slot does, so that a test meets the same refusal.
+// Attributes an invalid call to the `runTask` attempt that makes it, as a slot does, so that a test gets the same error
+// as a cluster would raise.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { offerJudge } from "../options/checker/invalid-call.ts";
 import type { StepRun } from "../worker/steps/step-run.ts";
 
-/** A timer keeps its context, and must not make a suspended function look alive. */
+/**
+ * The reference is weak, because a timer retains its async context, which must not keep a suspended function from being
+ * collected.
+ */
 const running = new AsyncLocalStorage<WeakRef<StepRun>>();
 
 offerJudge(({ error }) => running.getStore()?.deref()?.refuseCall(error));

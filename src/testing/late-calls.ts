@@ -1,5 +1,5 @@
-// Finds out for `runTask` whether a suspended function is still in a read. A cluster can wait a minute for a late
-// call, but a test must continue at once if the function only awaits its wait.
+// Detects for `runTask` whether a suspended function is still waiting for I/O. A cluster can wait a minute for a late
+// call, but a test must continue immediately if the function awaits only the wait that suspended it.
 
 import { setTimeout } from "node:timers/promises";
 import { filterRejections } from "../lib/filter-rejections.ts";
@@ -10,7 +10,7 @@ import {
 import { collectGarbage } from "../lib/forced-gc.ts";
 import { suspensionBehind } from "../worker/steps/step-port.ts";
 
-/** How long a read beside an open wait may take in a test. */
+/** How long I/O that runs concurrently with an open wait may take in a test. */
 export const quietMs = 3_000;
 const pollMs = 5;
 
@@ -19,7 +19,7 @@ const sockets: ReadonlySet<string> = new Set(["TCPSocketWrap", "TCPWrap", "TLSWr
 /** Node lists only the types of resources, so a new timer or request looks like an earlier one that has ended. */
 const transient = /Timeout|Req/;
 
-/** What keeps the event loop alive now. Take it before the function starts. */
+/** The resources that currently keep the event loop alive. Call this before the task's function starts. */
 export function activeResources(): readonly string[] {
   return process.getActiveResourcesInfo();
 }
@@ -32,7 +32,7 @@ export async function lateCallOf(
   await filterRejections(isAbortedRead);
   for (let waitMs = pollMs, left = quietMs; left > 0; left -= waitMs, waitMs *= 2) {
     if (abandoned.late !== undefined || !mayBeReading(before)) break;
-    // A collection takes milliseconds, so it comes second.
+    // A garbage collection takes milliseconds, so the cheap checks come first.
     collectGarbage();
     if (abandoned.isCollected) break;
     await setTimeout(Math.min(waitMs, left));
@@ -41,8 +41,8 @@ export async function lateCallOf(
 }
 
 /**
- * The suspension has just aborted `ctx.signal`, so a read in a branch that nobody awaits yet is about to reject. A slot
- * takes that for a late call. The test runner would fail the test.
+ * The suspension has just aborted `ctx.signal`, so a read in a branch that is not awaited yet is about to reject. A slot
+ * treats that rejection as a late call, but the test runner would fail the test.
  */
 function isAbortedRead(error: unknown): boolean {
   const suspension = suspensionBehind(error);

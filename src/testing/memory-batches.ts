@@ -19,7 +19,10 @@ interface Call extends PromiseWithResolvers<unknown> {
 }
 
 interface InputRun {
-  /** Its calls of the function that have returned an outcome. Only those change its batch's key. */
+  /**
+   * The number of calls of the function that have returned an outcome for this input. Only those calls change the batch's
+   * key.
+   */
   answers: number;
   readonly group: string;
 }
@@ -74,7 +77,7 @@ async function runBatch(task: AnyTask, calls: readonly Call[], mixesTenants: boo
     Object.getOwnPropertyDescriptors(own),
   );
   try {
-    // The casts stand for the types that `defineTask` has checked.
+    // The casts are safe, because `defineTask` has checked these types.
     const returned = await task.run?.(calls.map(({ input }) => input) as never, context as never);
     const outcomes = await outcomesOf(task.name, returned, calls.length);
     for (const [at, { run, resolve, reject }] of calls.entries()) {

@@ -1,4 +1,5 @@
-// What the tasks of one `runTask` have in common: the other jobs, their stubbed steps, their cancel, their refusal, and their failed undos.
+// The state that the tasks of one `runTask` share: other jobs, stubbed steps, the cancellation, the error that parks the
+// flow, and failed undos.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -46,7 +47,7 @@ export class MemoryFlow {
     return this.#cancel.signal;
   }
 
-  /** An undo is a job of its own, which the cancel does not reach. */
+  /** An undo is a separate job, so the flow's cancellation does not affect it. */
   forUndo(): MemoryFlow {
     return new MemoryFlow({ steps: this.#stubs }, this);
   }
@@ -61,7 +62,7 @@ export class MemoryFlow {
     if (call === this.#cancelAt) this.#cancel.abort(cancelError(endReasons.cancelled.text));
   }
 
-  /** The cancel comes once the step's function has begun. */
+  /** Triggers the cancellation once the step's function has begun. */
   watching(run: StepRun): SlotStepCalls {
     const calls = stepCallsOf(run);
     const judge: Judge = ({ error }) => run.refuseCall(error, { isStepCall: true });
@@ -70,7 +71,7 @@ export class MemoryFlow {
       if (name !== this.#cancelAt) return calls.step(name, act, options);
       const cancelling = (...given: unknown[]) => {
         queueMicrotask(() => this.reached(name));
-        // The cast stands for the type of `ctx.step`.
+        // The cast is safe, because `act` has the type of `ctx.step`.
         return (act as (...given: unknown[]) => unknown)(...given);
       };
       return calls.step(name, cancelling, options);
@@ -104,7 +105,10 @@ export class MemoryFlow {
     this.#failedUndos.push(new SkeinError("task_failed", text, { cause }));
   }
 
-  /** Call this when the task has ended. A test must not pass because a cancel never came, or despite a failed undo. */
+  /**
+   * Call this when the task has ended. It fails the test if a requested cancellation never happened, or if an undo
+   * failed.
+   */
   check(): void {
     checkStepStubs(Object.keys(this.#stubs), this.#steps);
     const [failure] = this.#failedUndos;
@@ -125,7 +129,10 @@ export function abortError(why: string): Error {
   return Object.assign(new Error(why), { name: "AbortError" });
 }
 
-/** As in a slot, an attempt is aborted, and is given up after the grace period. Returns a function that stops this. */
+/**
+ * As in a slot, a cancellation aborts the attempt, and abandons it after the grace period. Returns a function that stops
+ * listening.
+ */
 export function onCancel(
   stop: AbortSignal,
   { abort, kill }: Record<"abort" | "kill", (error: Error) => void>,

@@ -41,7 +41,10 @@ export function enqueueIn(jobs: MemoryJobs, sent: Sent) {
   return { id: job.id, jobId: first.jobId, created: false, state: first.state };
 }
 
-/** A job that the task has only addressed may never have existed, as before a cancel that precedes the first enqueue. */
+/**
+ * A job that the task has referred to but not enqueued may never have existed, for example if a cancel precedes the first
+ * enqueue.
+ */
 function isIdFree({ state, enqueued }: MemoryJob, { reuseId }: Sent, { callKey }: Call): boolean {
   if (!enqueued || state === "deleted") return true;
   return state === "cancelled" && reuseId === true && callKey !== calls.get(enqueued)?.callKey;

@@ -1,8 +1,8 @@
-// The leader's part of a task's calls to other jobs, for `runTask`. It lists each change, and keeps enough of its
-// effect to answer later calls as a cluster would.
+// Simulates the leader for a task's calls to other jobs under `runTask`. It records each change, and keeps enough state
+// to respond to later calls as a cluster would.
 //
-// No other job runs here. So a job that the task addresses exists and waits until the task cancels or deletes it,
-// and a selection matches no job.
+// No other job runs here. Any job that the task refers to is assumed to exist, and waits until the task cancels or
+// deletes it. A filter matches no job.
 
 import type { JobToEnqueue } from "../client/named/types.ts";
 import type { NamedRequest } from "../client/named/tries.ts";
@@ -67,7 +67,7 @@ export class MemoryJobs {
       .split("/")
       .slice(2)
       .map(decodeURIComponent);
-    // The producer has written it.
+    // The cast is safe, because the producer encoded this body.
     const fields = decodeValue(body) as Fields;
     if (path === producerPaths.cancelJobs) return this.#bulk("cancelJobs", fields);
     if (path === producerPaths.deleteJobs) return this.#bulk("deleteJobs", fields);
@@ -154,7 +154,10 @@ export class MemoryJobs {
     return { tenant, done: true, jobs: 0, schedules: 0, outboxRows: 0, copiesExpireAt };
   }
 
-  /** A cancel or a deletion follows its plan, and a cancel takes children last. */
+  /**
+   * Lists each call once, although a cancel or a deletion first sends a dry run, and a cancel sends a final request for
+   * the children.
+   */
   #bulk(call: "cancelJobs" | "deleteJobs", fields: Fields): BulkView {
     const [terms, dryRun] = [String(fields["filter"]), fields["dryRun"] === true];
     if (!dryRun && !terms.endsWith(" child:true"))
@@ -163,8 +166,9 @@ export class MemoryJobs {
   }
 
   /**
-   * A retry with an empty plan sends the same requests as its dry run. So the plan gets an undo that owes nothing, with the
-   * filter as its id. No result shows it, and only a real retry asks about it again.
+   * With an empty plan, a retry sends the same requests as its dry run, so the two could not be distinguished. The plan
+   * therefore contains a dummy undo whose id is the filter. It appears in no result, and only a real retry sends a second
+   * request for it.
    */
   #retryJobs({ filter, ids }: Fields): BulkView {
     if (!Array.isArray(ids))

@@ -1,4 +1,5 @@
-// The limits on calls of one job of `runTask`, with the core's arithmetic. Each job has a clock, and so a ledger, of its own.
+// Simulates the limits on calls for one job of `runTask`, using the core's arithmetic. Each job has its own clock, and
+// therefore its own ledger.
 
 import { createBucket, fitsAt, pace, pacedAt, refund, spend } from "../core/call-limits/buckets.ts";
 import { unreserved } from "../core/call-limits/buckets.ts";
@@ -51,7 +52,10 @@ export class MemoryLimits {
     return faultOf(this.#chargesOf(uses), limitOf, taken, taker);
   }
 
-  /** Releases what the last attempt has left, and takes the task's own limits. Returns the time at which it starts. */
+  /**
+   * Releases the limits that the previous attempt still holds, and takes the task's own limits. Returns the attempt's
+   * start time.
+   */
   beginAttempt(time: number): number {
     for (const name of this.#holds.keys()) this.#release(name);
     const at = Math.max(time, this.roomAt(this.#own));
@@ -59,7 +63,7 @@ export class MemoryLimits {
     return at;
   }
 
-  /** It is Infinity if a running step must end first. */
+  /** The time at which these limits have capacity. It is Infinity if a running step must end first. */
   roomAt(uses: readonly StepUse[]): number {
     const times = this.#chargesOf(uses).flatMap((charge) => {
       const [limit, bucket] = [this.#limits.get(charge.limit), this.#bucketOf(charge)];

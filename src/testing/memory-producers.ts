@@ -21,7 +21,10 @@ export class MemoryProducers {
   readonly port: StepPort;
   readonly #effects: EffectPorts;
   readonly #childNames = new ChildNames();
-  /** This object outlives a suspension, and must not make the abandoned function look alive (late-calls.ts). */
+  /**
+   * The reference is weak, because this object outlives a suspension and must not keep the abandoned function from being
+   * collected (late-calls.ts).
+   */
   #served: WeakRef<StepRun> | undefined;
   #servedBursts: WeakRef<Bursts> | undefined;
 

@@ -19,7 +19,7 @@ type Settings = Declared["timing"] & {
 
 export class MemorySchedules {
   readonly #calls: JobCall[];
-  /** Null stands for a removed schedule. Any other is taken to exist, as a job is. */
+  /** Null marks a removed schedule. A schedule that is not in the map is assumed to exist, as jobs are. */
   readonly #known = new Map<string, Declared | null>();
 
   constructor(calls: JobCall[]) {

@@ -1,4 +1,4 @@
-// The `ctx.skein` of `runTask`. It passes on what a task enqueues and changes, through whichever producer.
+// The `ctx.skein` of `runTask`. It forwards the enqueues and changes that a task makes, whichever producer the task uses.
 
 import { namedCalls, type NamedCalls, namedCallsOf } from "../client/named/named-calls.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -23,7 +23,7 @@ const inMemory = new WeakSet<Skein>();
 export function memorySkein(others: MemoryJobs): Skein {
   const jobs = new NamedJobs(async (request) => {
     if (request.path !== "/v1/enqueue") return others.respond(request);
-    // `NamedJobs` wrote it, and gave each job an id.
+    // The cast is safe, because `NamedJobs` encoded this body and gave each job an id.
     const sent = decodeValue(request.body ?? "") as { jobs: Sent[] };
     for (const { input = null } of sent.jobs) checkInputSize(Buffer.byteLength(encodeValue(input)));
     return { items: sent.jobs.map((job) => enqueueIn(others, withAddress(withTenant(job)))) };
@@ -48,7 +48,7 @@ export function memorySkein(others: MemoryJobs): Skein {
     name in own || name === "then" || typeof name === "symbol"
       ? own[name]
       : () => Promise.reject(noCluster(`use ctx.skein.${name}`));
-  // Every other member refuses.
+  // Every other member throws.
   const skein = new Proxy({}, { get }) as Skein;
   inMemory.add(skein);
   return skein;
@@ -56,7 +56,10 @@ export function memorySkein(others: MemoryJobs): Skein {
 
 const running = new AsyncLocalStorage<SlotMark | undefined>();
 
-/** A producer and `connect()` find their attempt by the mark of a slot. Only the code that `act` runs sees this one. */
+/**
+ * A producer and `connect()` find their attempt through the slot's mark. This mark is visible only to the code that `act`
+ * runs.
+ */
 export function asInSlot<T>(skein: Skein, producer: TaskProducer, act: () => T): T {
   if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotKey) ?? {}, "get")) {
     let outside: unknown = skeinSlot();
@@ -102,7 +105,7 @@ function unclosable<Connection extends object>(skein: Connection): Connection {
   return new Proxy({}, { get }) as Connection;
 }
 
-/** The definition of an enqueued task is not known here, so a tenant from its input is not either. */
+/** The definition of an enqueued task is not known here, so a tenant that would come from the input cannot be determined. */
 function withTenant({ sender: _job, senderTenant, ...job }: Sent): Sent {
   return senderTenant === undefined ? job : { ...job, tenant: senderTenant };
 }

@@ -1,4 +1,4 @@
-// The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
+// Simulates the leader's handling of steps for `runTask`. It keeps one task's records in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { Backoff } from "../protocol/model.ts";
@@ -44,7 +44,7 @@ export class MemorySteps implements StepPort {
   elapsedMs = 0;
   /** The number of waits that have taken time. */
   timedWaits = 0;
-  /** The failures that count against `retry.attempts`, which records set as they do in the core (Q3). */
+  /** The failures that count against `retry.attempts`. Step records update the count as they do in the core (Q3). */
   failures = 0;
   readonly #startWall = Date.now();
 
@@ -121,7 +121,10 @@ export class MemorySteps implements StepPort {
     this.#waits = this.#waits.filter((one) => one.type !== type || one.name !== name);
   }
 
-  /** An event is otherwise recorded only when it is read, but `stopWaiting` must know of one that has a step's name. */
+  /**
+   * An event is normally recorded only when it is read, but `stopWaiting` must detect an event that has the same name as
+   * a step.
+   */
   #receiveNamesake(name: string): void {
     const wait = { type: "wait", name, value: "" } as const;
     if (this.#arrivalOf(wait) <= this.elapsedMs && !this.#hasEnded(name)) this.#end(wait);
@@ -187,7 +190,7 @@ export class MemorySteps implements StepPort {
     else this.#pass(backoffMs);
   }
 
-  /** Lets the task's own backoff pass, which no wait cuts short. */
+  /** Advances the clock by the task's own backoff. No wait can shorten it. */
   backOff(ms: number): void {
     const until = this.elapsedMs + ms;
     while (this.elapsedMs < until) {
@@ -211,7 +214,7 @@ export class MemorySteps implements StepPort {
     return Math.max(0, this.#endOf(wait) - this.elapsedMs);
   }
 
-  /** A wait that ends together with a backoff comes first. */
+  /** Advances the clock. If a wait and a backoff end at the same time, the wait ends first. */
   #pass(ms: number, ending?: StepRecord): void {
     this.elapsedMs += ms;
     if (ending && ms > 0) this.timedWaits++;

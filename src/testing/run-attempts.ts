@@ -50,7 +50,7 @@ import type { HeldAbove } from "./memory-limits.ts";
 
 export type AnyTask = Task<never, unknown>;
 
-/** Where a task stands in its flow. `stop` cancels it. */
+/** A task's position in its flow. `stop` cancels the task. */
 export interface FlowPosition {
   readonly flow: MemoryFlow;
   readonly stop: AbortSignal;
@@ -308,7 +308,7 @@ export function warn(text: string): void {
   console.error(`[skein] ${text}`);
 }
 
-/** The next attempt has another list, so what this one has left behind is dropped, as in a slot. */
+/** Each attempt has its own list, so values that an earlier attempt emits late are dropped, as in a slot. */
 function emitOf({ emitted, base }: Trial, run: StepRun): (value: unknown) => void {
   return (value) => {
     emitted.push({ step: run.currentStep?.name ?? null, value: decode(emittedJson(value)) });

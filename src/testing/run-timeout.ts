@@ -21,9 +21,9 @@ export const graceMs = 200;
 const overdueMs = 4_000;
 
 /**
- * As on a worker, a timeout overrides every outcome except a success, which the attempt has judged itself (K14), and a
- * debugger suspends it.
- * An attempt that has shared the thread with a child is exempt, because on a cluster the child runs elsewhere.
+ * As on a worker, a timeout overrides every outcome except a success, which the attempt has already checked itself (K14).
+ * The timeout is disabled under a debugger. An attempt that has shared the thread with a child is exempt, because on a
+ * cluster the child runs elsewhere.
  */
 export async function withinRunTimeout<T>(
   { timeouts }: DefinedPolicy,

@@ -25,7 +25,7 @@ export function trackedRequests(
   run: StepRun,
   bursts: Bursts,
 ): Requests {
-  // The gang outlives the attempt, and must not make a suspended function look alive (late-calls.ts).
+  // The gang outlives the attempt, and must not keep a suspended function from being collected (late-calls.ts).
   if (base.gang instanceof SlotGang) SlotGang.tracked(base.gang, { track: trackRead });
   // A test may pass members that return no promise.
   const track = <T>(request: Promise<T>) => bursts.track(Promise.resolve(request));

@@ -1,5 +1,5 @@
-// Refuses the `events`, `children` and `steps` of `runTask` whose names are misspelled. One that is merely unused is no mistake,
-// because several tests may share them, and each takes another branch.
+// Rejects misspelled names in the `events`, `children` and `steps` of `runTask`. A name that is merely unused is not an
+// error, because several tests may share these options while each takes a different branch.
 
 import { misspelled } from "../options/checker/advice.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -36,7 +36,7 @@ export function checkStepStubs(stubs: readonly string[], called: ReadonlySet<str
 function checkSpelling(unused: readonly string[], wanted: readonly string[], fault: string): void {
   for (const name of unused) {
     const meant = misspelled(name, wanted);
-    // Such names belong to two rounds of a loop.
+    // Names that differ only in digits belong to different iterations of a loop, and are not misspellings.
     if (meant === undefined || withoutDigits(meant) === withoutDigits(name)) continue;
     throw new SkeinError("invalid", `The task of runTask() ${fault} ${JSON.stringify(name)}.`, {
       hint: `Did you mean ${JSON.stringify(meant)}? If not, remove it.`,
