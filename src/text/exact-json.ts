@@ -21,10 +21,10 @@ export class JsonNumber extends JsonText {
   }
 }
 
-/** Returns the value that stands for the text of a number. */
+/** Converts the text of a number to the value that represents it. */
 export type ReadNumber = (text: string) => unknown;
 
-/** Whether a double would lose a digit of this number, or cannot reach its size. */
+/** Whether a double would lose a digit of this number, or the number is out of a double's range. */
 export function isRounded(text: string): boolean {
   if (text.length <= 15 && !/e/i.test(text)) return false;
   const value = Number(text);
@@ -48,7 +48,7 @@ function digitsOf(text: string): string {
   return digits.slice(0, end);
 }
 
-/** A quick search that finds every number that `isRounded`, and some harmless text. */
+/** A quick check that matches every number for which `isRounded` is true. It may have false positives. */
 export function mayRound(json: string): boolean {
   return /\d[\d.]{15}|\d[eE][-+]?\d{3,}(?!\w)/.test(json);
 }
@@ -105,7 +105,7 @@ export function objectInOrder(pairs: readonly (readonly [string, unknown])[]): o
 }
 
 const indexMax = "4294967294";
-/** Each piece of a string that grows by `+=` would take 32 bytes more. */
+/** Pieces are joined in chunks, because each piece of a string that grows by `+=` would take 32 extra bytes. */
 const piecesPerChunk = 4_096;
 
 /** Like JSON.stringify for what `parseExact` and `parseWith` return, at any depth. */
@@ -133,7 +133,7 @@ function textOrContainer(value: unknown, writeNumber: WriteNumber): string | obj
   return value instanceof JsonText ? value.text : value;
 }
 
-/** The JSON of an object that has further fields, and one whose value is encoded already. */
+/** Serializes `fields` together with one more field whose value is already encoded. */
 export function withField(fields: object, name: string, json: string): string {
   const others = JSON.stringify(fields).slice(0, -1);
   return `${others}${others === "{" ? "" : ","}"${name}":${json}}`;

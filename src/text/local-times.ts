@@ -1,12 +1,12 @@
-// A master does not know its reader's time zone, so the times in its sentences are in ISO 8601. The command
-// line and the dashboard show them by the reader's clock.
+// A master does not know its reader's time zone, so the times in its messages are in ISO 8601. The command line and the
+// dashboard convert them to the reader's time zone.
 
 const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
 /** Some sentences of the timeline have only a time of day. */
 const utcTime = /\b(?<!\d{4}-\d\d-\d\d )(\d\d:\d\d:\d\d) UTC\b/g;
 const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 
-/** A time as it stands in a sentence. */
+/** Formats a time for use in a master's message. */
 export function sentenceTime(wall: number): string {
   return new Date(wall).toISOString().replace(/\.\d+/, "");
 }

@@ -1,5 +1,5 @@
-// Makes users' text safe to show. A character that would steer a terminal, begin a row or reverse the words
-// around it is written as JSON would escape it, so that people see that it is there.
+// Makes users' text safe to display. A character that would control a terminal, start a new line or reverse the text
+// direction is written as its JSON escape, so that it is visible.
 
 /** Control characters, bidirectional marks, line separators, and lone surrogates. */
 export const unseen = /[\p{Cc}\p{Bidi_Control}\u2028\u2029\p{Cs}]/u;
@@ -17,7 +17,7 @@ export function visibleText(text: string, kept = ""): string {
   });
 }
 
-/** Many programs color their errors. Written out, those codes would bury the words. */
+/** Removes ANSI color codes. Many programs color their errors, and the escaped codes would make the text unreadable. */
 export function withoutColours(text: string): string {
   return text.replace(colours, "");
 }
@@ -27,7 +27,7 @@ export function visibleLines(text: string): string {
   return visibleText(withoutColours(text).replace(/\r\n?/g, "\n"), "\n\t");
 }
 
-/** The later lines of a message are indented, so that none can pass for a line of Skein's. */
+/** Indents the continuation lines of a message, so that none can be mistaken for Skein's own output. */
 export function visibleMessage(text: string): string {
   return visibleLines(text).replace(/\n(?=[^\n\t ])/g, "\n  ");
 }

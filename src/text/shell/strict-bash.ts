@@ -20,8 +20,8 @@ interface Wrapping {
 /**
  * Cache keys depend on every byte of the result.
  *
- * The prelude is kept in a comment at the end. In front, it would shift the line numbers of errors, or be quoted in a
- * syntax error. The `exit` gives it a command before which to check the last pipeline, ahead of the line's own EXIT trap.
+ * The prelude is stored in a comment at the end. At the start, it would shift the line numbers of errors, or be quoted in
+ * a syntax error. The added `exit` triggers the check of the last pipeline, before the line's own EXIT trap runs.
  */
 export function wrapLine(
   script: string,
@@ -44,11 +44,12 @@ const versionCheck = `
   fi;`;
 
 /**
- * The enclosing shells may ignore a subshell's exit code, as in `echo "$(false)"`, so they get a signal. SIGURG is one
- * that lines do not trap, and that harms no program which has replaced a shell. It interrupts `wait` with a code of its own.
- * The line's EXIT trap runs to its end, and cannot turn the failure into a success.
+ * The enclosing shells may ignore a subshell's exit code, as in `echo "$(false)"`, so they are sent a signal. SIGURG is
+ * used because scripts do not trap it, and it is harmless to a program that has replaced a shell. It interrupts `wait`
+ * with a distinct exit code. The line's EXIT trap runs to completion, and cannot turn the failure into a success.
  *
- * From exit code 126 on, the program could not start or was killed, and the advice to tolerate that would hide lost work.
+ * An exit code of 126 or more means that the program could not start or was killed. Advice to tolerate such a failure
+ * would hide lost work.
  */
 const failing = `
   _skein_fail() {
@@ -88,7 +89,7 @@ const onError = `
   };`;
 
 /**
- * An unset variable ends only the subshell that reads it, which would turn `if a | grep -q "$UNSET"` into a mere "no".
+ * An unset variable ends only the subshell that reads it, so `if a | grep -q "$UNSET"` would silently evaluate to false.
  * Bash does not say why a subshell has failed, so this looks for such a variable in the text of its last command.
  */
 const findUnset = `
@@ -120,8 +121,8 @@ const ownExitTrap = `
 
 /**
  * Takes the event, PIPESTATUS, and $_, which bash restores from the last argument. Bash copies a function's body for each
- * call, so the common case has a short one. A line that sets `pipefail` handles its pipelines itself. Without -T, its
- * own RETURN trap applies to one function, as in bash.
+ * call, so the function for the common case is kept short. A line that sets `pipefail` handles its pipelines itself.
+ * Without -T, the line's own RETURN trap applies to one function, as in plain bash.
  */
 const check = `
   _skein_check() {
@@ -151,7 +152,10 @@ const check = `
     done;
   };`;
 
-/** The redirection hides the check from `set -x`. The DEBUG trap also runs inside the others, and finds stderr at 97. */
+/**
+ * The redirection hides the check from `set -x`. The DEBUG trap also runs inside the other traps, which save stderr for
+ * it as descriptor 97.
+ */
 function checkOn(event: "command" | "return" | "exit"): string {
   const saved = event === "command" ? "" : "97>&2 ";
   return `'{ _skein_check ${event} "\${PIPESTATUS[@]}" "$_"; } ${saved}2>/dev/null || _skein_fail'`;

@@ -1,5 +1,5 @@
-// The way back to the user's line from the command that strict-bash.ts builds. Stored commands of 0.11.0
-// and earlier may run `sh`, and have insertions after their pipelines.
+// Recovers the user's command line from the wrapped command that strict-bash.ts builds. Stored commands of 0.11.0 and
+// earlier may run `sh`, and have checks inserted after their pipelines.
 
 import { shellWord } from "./command-line.ts";
 
@@ -10,7 +10,7 @@ const insertions = /(?:; | && )\{ _skein=\("\$\?".*?"\$_skein"\) && :; \} (?:3>&
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
 
-/** The checks of a line differ between releases, and a map can be resumed after an upgrade. */
+/** Removes the checks, because they differ between releases, and a map can be resumed after an upgrade. */
 export function withoutChecks(argv: readonly string[]): readonly string[] {
   if (argv[0] !== "bash" || lineOf(argv) === undefined) return argv;
   return argv.map((word, i) => (i === 2 ? scriptIn(word) : word));
@@ -36,7 +36,7 @@ export function lineOf(argv: readonly string[], { isFilled = false } = {}): stri
   });
 }
 
-/** The spelling of the variable tells which quotes surround it. */
+/** The way in which the variable is written shows which quotes surround it. */
 function quotedValue(value: string, variable: string, before: string, after: string): string {
   const word = shellWord(value);
   const isPlain = word === value;
