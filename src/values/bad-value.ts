@@ -1,6 +1,6 @@
 // The errors for a value that cannot be encoded or decoded.
 
-/** A value that cannot be written or read. The message names the place: "at .page: it is a Promise". */
+/** A value that cannot be encoded or decoded. The message includes its path: "at .page: it is a Promise". */
 export class BadValue extends Error {
   override readonly name = "BadValue";
   readonly #why: string;
@@ -11,7 +11,7 @@ export class BadValue extends Error {
     this.#why = why;
   }
 
-  /** Adds the step that leads to the value. Callers add theirs while the stack unwinds. */
+  /** Prepends a segment to the value's path. Each caller adds its segment while the stack unwinds. */
   under(step: string): this {
     this.#place = step + this.#place;
     if (this.#place.length > 200) this.#place = `${this.#place.slice(0, 200)}…`;
@@ -20,7 +20,7 @@ export class BadValue extends Error {
   }
 }
 
-/** Says that only a task's schema could tell whether this value may arrive in another form. */
+/** The value would arrive in a different form, which is acceptable only if the task has a schema to validate it. */
 export class ChangedValue extends BadValue {}
 
 /** Whether V8 or Node refused to make a string, because it would have more than 512 MiB. */
@@ -31,11 +31,12 @@ export function isTooLong(error: unknown): boolean {
 }
 
 /**
- * The deepest value that is serialized. The call stack holds far fewer levels, and V8 aborts the process if it compiles
- * a regular expression while that is nearly full. So no walk over a value may count on catching a stack overflow: it
- * either keeps a stack of its own, or stops after a few hundred levels.
+ * The maximum depth of a serialized value. The call stack holds far fewer levels, and V8 aborts the process if it
+ * compiles a regular expression while the stack is nearly full. Code that traverses a value must therefore not rely on
+ * catching a stack overflow. It must either use an explicit stack, or stop after a few hundred levels.
  *
- * It repeats the listed limit, because importing the table would add a name to users' bundles.
+ * This constant duplicates the entry in the table of limits, because importing the table would add a name to users'
+ * bundles.
  */
 export const valueDepthMax = 10_000;
 
@@ -43,7 +44,7 @@ export function tooDeep(): BadValue {
   return new BadValue(`it is nested deeper than ${valueDepthMax} levels`);
 }
 
-/** The step to a field or an element, as a program writes it. */
+/** The path segment for a field or an element, in JavaScript syntax. */
 export function stepTo(key: string | number): string {
   const isWord = typeof key === "string" && /^[A-Za-z_$][\w$]*$/.test(key);
   return isWord ? `.${key}` : `[${JSON.stringify(key)}]`;

@@ -28,7 +28,8 @@ export function setBufferFields(fields: PropertyDescriptorMap): void {
 }
 
 export function isBuffer(value: unknown): boolean {
-  // Unlike the `instanceof` in `isBuffer`, this does not ask a step's error for a class that a replay cannot know.
+  // `isView` comes first, because `Buffer.isBuffer` uses `instanceof`, which would test a step's error against a class
+  // that a replay cannot know.
   return ArrayBuffer.isView(value) && hasBuffer() && Buffer.isBuffer(value);
 }
 

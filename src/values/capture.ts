@@ -18,7 +18,10 @@ const taskMark = Symbol.for("skein.task");
 const selfCopying = new Set(["URL", "URLSearchParams", "Headers"]);
 /** Copying a part with this many values again is cheaper than remembering its copy. */
 const smallSizeMax = 16;
-/** The copier is recursive, because every submit runs it. Deeper parts stay the caller's objects (see `valueDepthMax`). */
+/**
+ * The copier is recursive for speed, because every submit runs it. Parts below this depth are not copied (see
+ * `valueDepthMax`).
+ */
 const depthMax = 256;
 
 /** Never throws. Whatever is not data, such as a task, a signal or a stream, stays the same object. */
@@ -33,7 +36,7 @@ export function captureInputs<T>(inputs: T): T {
     // A copy has the type of its original.
     return isObject(inputs) && !isSource(inputs) ? (new Copier().inputs(inputs) as T) : inputs;
   } catch {
-    // The call meets the same error when it reads the inputs.
+    // The call gets the same error when it reads the inputs.
     return inputs;
   }
 }
@@ -71,7 +74,7 @@ class Copier {
       copy = this.#object(value, key);
       if (this.#size - sizeBefore > smallSizeMax) (this.#large ??= new Map()).set(value, copy);
     } catch {
-      // The call meets the same error when it serializes the original, and reports it with its path.
+      // The call gets the same error when it serializes the original, and reports the error with its path.
     }
     while (this.#outer.length > depth) this.#outer.pop();
     return copy;
@@ -90,7 +93,7 @@ class Copier {
       if (Reflect.getPrototypeOf(value) === Object.prototype) return this.#fields(value);
     }
     const type = typeOf(value);
-    // The name of the type stands for the cast.
+    // The casts are safe, because the name of the type has been checked.
     if (type === "Date") return copyDate(value as Date);
     if (selfCopying.has(type) && value.constructor === Reflect.get(globalThis, type))
       return Reflect.construct(value.constructor, [value]);
@@ -99,7 +102,7 @@ class Copier {
     return this.#data(value, type);
   }
 
-  /** Copies an object without regard to its `toJSON`. The names of the types stand for the casts. */
+  /** Copies an object and ignores its `toJSON`. The casts are safe, because the name of the type is checked first. */
   #data(value: object, type: string): object {
     if (binaryTypes.has(type)) return this.#bytes(value as ArrayBuffer, type);
     if (Array.isArray(value)) return this.#items(value);
@@ -196,7 +199,7 @@ function isSource(value: object): boolean {
   return Symbol.asyncIterator in value || isNodeStream(value);
 }
 
-/** A subclass may write itself with a time zone. */
+/** A subclass may have its own `toJSON`, for example to include a time zone. */
 function copyDate(date: Date): Date {
   const copy = new Date(date.getTime());
   if (date.constructor === Date && !Object.hasOwn(date, "toJSON")) return copy;

@@ -1,5 +1,6 @@
-// How a slot learns the format of a task's values. The version that built a program decides: a definition
-// without a codec is older than tags, and gets plain JSON. Bundles outlive workers, so only add to this.
+// How a slot learns the format of a task's values. The format depends on the version of Skein that built the program: a
+// definition without a codec predates tags, and gets plain JSON. Bundles outlive workers, so changes here must be
+// additive.
 
 import type { DecodeOptions, MakeFile } from "./decode.ts";
 import type { EncodeOptions } from "./encode.ts";

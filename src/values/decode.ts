@@ -17,7 +17,7 @@ import { unsentMark } from "./inspect.ts";
 import { valueRules } from "./value-rules.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 
-/** Returns what stands for a file in a value. */
+/** Creates the object that represents a file in a decoded value. */
 export type MakeFile = (file: FileRef) => unknown;
 
 type Fields = Record<string, unknown>;
@@ -46,7 +46,10 @@ export function decodeValue(text: string, makeFile = asFields, options?: DecodeO
   return read(parseTags(json), { makeFile, isPlain: false });
 }
 
-/** It exists only while a value is decoded. A caller cannot send a date as a tag, which 0.11.0 would read as an object. */
+/**
+ * An internal tag that exists only during decoding. A caller cannot send a date as a tag, because 0.11.0 would read it as
+ * an object.
+ */
 const dateType = "spelled date";
 const dateTag = (text: string) => `{"$skein":"${dateType}","of":"${text}"}`;
 
@@ -121,10 +124,10 @@ export function shownInput(json: string): string {
 
 const asFields: MakeFile = ({ hash, size, encoding, name }) => ({ hash, size, encoding, name });
 
-/** An array or an object whose parts are being replaced with what they stand for. */
+/** An array or an object whose parts are being replaced with their decoded values. */
 class Container {
   readonly #parts: Fields;
-  /** An array has none. */
+  /** Undefined for an array. */
   readonly #keys: readonly string[] | undefined;
   readonly #length: number;
   readonly #build: (() => unknown) | undefined;
@@ -142,7 +145,7 @@ class Container {
     return this.#keys?.[this.#index] ?? this.#index;
   }
 
-  /** The step from this container to its current part. */
+  /** The path segment from this container to its current part. */
   get step(): string {
     return this.#keys === errorKeys ? "" : stepTo(this.#key);
   }
@@ -166,7 +169,7 @@ class Container {
   }
 }
 
-/** It keeps its own stack, so it reads any depth. */
+/** Uses an explicit stack instead of recursion, so it can read a value of any depth. */
 function read(parsed: unknown, reading: Reading): unknown {
   const root = [parsed];
   const open = [new Container(root)];
@@ -184,7 +187,7 @@ function read(parsed: unknown, reading: Reading): unknown {
   return root[0];
 }
 
-/** Returns what the object stands for, or a `Container` if its parts must be read first. */
+/** Returns the decoded value of the object, or a `Container` if its parts must be decoded first. */
 function readObject(value: Fields, reading: Reading): unknown {
   if (Array.isArray(value)) return new Container(value);
   const hidden = value.$skein;
@@ -212,7 +215,7 @@ function giveModes({ outputs, layout }: Fields): void {
   }
 }
 
-/** The keys of an Error tag, which are no step in the path of a bad value. */
+/** The keys of an Error tag, which are omitted from the path of a bad value. */
 const errorKeys = ["of"];
 const noTag = Symbol("no tag");
 

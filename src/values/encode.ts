@@ -1,7 +1,8 @@
 // Writes a value as JSON with tags (values.ts), and refuses a value that JSON would silently lose.
 //
-// An input must arrive as it is, so anything else is refused there (Y6). A result belongs to finished work, so it is
-// converted as `Json<T>` says. What it loses beyond that, such as a getter or the state of an AbortSignal, throws when it is used.
+// An input must arrive unchanged, so an input that would change is rejected (Y6). A result belongs to finished work, so
+// it is converted as `Json<T>` describes. Any further member that the result loses, such as a getter or the state of an
+// AbortSignal, throws when the reader uses it.
 //
 // Most values need no tags. A quick walk finds that out, and JSON.stringify does the rest. A replacer would
 // make every value several times slower, and JSON.stringify would search base64 for characters to escape.
@@ -60,7 +61,7 @@ export function encodeValue(value: unknown, options?: EncodeOptions): string {
 /** TypeScript's declaration omits that undefined, functions and symbols yield undefined. */
 const stringify: (value: unknown) => string | undefined = JSON.stringify;
 
-/** Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. */
+/** Whether JSON.stringify produces the same text for this value as `encodeValue`. It returns false if it is not sure. */
 function isPlain(value: unknown, isInput = false, depth = 0): boolean {
   if (typeof value === "object") return value === null || isPlainInside(value, isInput, depth + 1);
   if (typeof value === "function" || typeof value === "symbol") return !isInput;
@@ -96,7 +97,7 @@ const recordClasses: Record<"input" | "result", unknown> = { input: Object, resu
 function isRecord(value: object, isInput: boolean): boolean {
   const use = isInput ? "input" : "result";
   if (value.constructor === recordClasses[use]) return true;
-  // The promise of an async getter is seen only here.
+  // This is the only code that sees the promise of an async getter, so it must handle a rejection.
   ignoreFailure(value);
   if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
   if (typeOf(value) !== "Object" || value instanceof JsonText) return false;
@@ -111,11 +112,11 @@ type Parts = Generator<Container, string, string>;
 
 /** An object whose parts are still to be written. */
 interface Container {
-  /** What would occur again inside it if it were circular. */
+  /** The object by which a cycle through this container is detected. */
   readonly identity: unknown;
   readonly parts: Parts;
   readonly key: string | number;
-  /** Turns the key into a step of an error's path. */
+  /** Converts the key to a segment of an error's path. */
   readonly step: typeof stepTo;
 }
 
@@ -165,7 +166,8 @@ class Writer {
     if (typeof value === "number")
       return Number.isFinite(value) ? numberJson(value) : tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
-    // Most `toJSON` methods return a new object each time, which hides a cycle. Some stop it themselves, so allow a few rounds.
+    // Most `toJSON` methods return a new object each time, which hides a cycle. Some break the cycle themselves, so allow
+    // a few levels.
     const identity = this.#outer.size < depthMax ? value : given;
     if (this.#outer.has(identity)) throw new BadValue("it contains a circular reference");
     const parts = Array.isArray(value) ? this.#list(value) : this.#object(value);
@@ -177,18 +179,19 @@ class Writer {
   #converted(value: { toJSON(key: string): unknown }, key: string): unknown {
     const { input, errorMask } = this.#options;
     if (isBuffer(value) || isMarked(value)) return value;
-    // A subclass may write itself with a time zone. In a result, `Json<T>` calls it a Date.
+    // A subclass may have its own `toJSON`, for example to include a time zone. In a result, `Json<T>` still types it as
+    // a Date.
     if (isDate(value) && !valueRules.areOld && !(input && hasOwnJson(value))) return value;
     if (input === "exact")
       throw new ChangedValue(`it is ${described(value)}, which its toJSON() would change`);
     if (isError(value)) return redactError(value, key, errorMask?.());
     const json = value.toJSON(key);
-    // Day.js, Luxon and Moment follow Date in both respects.
+    // Like an invalid Date, an invalid value of Day.js, Luxon or Moment has the JSON null and the `valueOf` NaN.
     if (input && json === null && Number.isNaN(value.valueOf?.())) throw invalidDate();
     return typeof value === "object" && isHttpResponse(value) ? redactResponse(json) : json;
   }
 
-  /** Near the limit, every level must be counted. */
+  /** Near the depth limit, every level must be counted. */
   #isPlain(value: unknown): boolean {
     const hasRoom = this.#outer.size + depthMax <= valueDepthMax;
     return hasRoom && isPlain(value, this.#options.input !== undefined);
@@ -210,7 +213,7 @@ class Writer {
   }
 
   #object(value: object): Parts | string | undefined {
-    // The marks and the names of the built-in types stand for the casts below.
+    // The casts below are safe, because each follows a check of a mark or of a built-in type's name.
     if (fileMark in value) return this.#file(value as unknown as FileRef);
     if (referenceMark in value) return this.#reference(value as unknown as { job: string });
     const type = isBuffer(value) ? "Buffer" : typeOf(value);
@@ -250,7 +253,7 @@ class Writer {
     );
   }
 
-  /** Getters are not called, because they may be slow or have effects. The compiler still takes them for fields. */
+  /** Getters are not called, because they may be slow or have side effects. The compiler still types them as fields. */
   #lostMembers(value: object): string | undefined {
     const { input } = this.#options;
     const prototype = Reflect.getPrototypeOf(value);
@@ -372,7 +375,7 @@ function* tagged(type: string, parts: Parts): Parts {
   return tag(type, yield* parts);
 }
 
-/** Adds a step to the path of an error. A getter or a `toJSON` may have thrown it. */
+/** Adds a segment to the path of an error. A getter or a `toJSON` may have thrown the error. */
 function placed(error: unknown, step: string): unknown {
   if (error instanceof BadValue) return error.under(step);
   if (!(error instanceof Error) || isTooLong(error)) return error;

@@ -1,4 +1,4 @@
-// Decides which earlier task stands for an input of a resumed map (K17). The leader copies results by these rules, and
+// Matches each input of a resumed map to a task of an earlier job (K17). The leader copies results by these rules, and
 // the CLI first checks the files of the same results.
 //
 // The newest job that has an input decides whether it has succeeded. A run without --resume thus discards the earlier
@@ -46,7 +46,10 @@ export function inputIdentifier({ argv, fill, cwd, stdin }: Filled) {
 
 export class InputMatcher {
   readonly #digest: (text: string) => string;
-  /** Equal inputs form a list, from `#first` through `#next`, so that each success counts for one of them. -1 ends it. */
+  /**
+   * Equal inputs form a linked list, from `#first` through `#next`, so that each success is used for only one of them. -1
+   * ends the list.
+   */
   readonly #first = new Map<string, number>();
   readonly #last = new Map<string, number>();
   readonly #next: number[] = [];
@@ -95,7 +98,8 @@ export class InputMatcher {
 
   /** Call this after the last task of each job. */
   endJob({ isRetry, isIncomplete }: { isRetry: boolean; isIncomplete: boolean }): void {
-    // A retry only adds to the successes of its job. The inputs that were cut off belong to a fresh start too.
+    // A retry only adds to the successes of its job. An incomplete job also discards the earlier successes of the inputs
+    // that it never received.
     const decided = isRetry ? [] : isIncomplete ? this.#first.keys() : this.#seen;
     for (const key of decided) this.#advance(key, -1);
     this.#seen = [];

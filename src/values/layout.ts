@@ -1,5 +1,5 @@
-// What a command's result says about $SKEIN_OUT beside the bytes of its files, and what a job says about the
-// files of `--in` beside theirs.
+// The metadata, such as modes and links, that a command's result records for the files in $SKEIN_OUT, and that a job
+// records for the files of `--in`.
 
 import type { CommandFile } from "../protocol/model.ts";
 import { toPlain } from "./decode.ts";
@@ -56,7 +56,7 @@ export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[
   return found;
 }
 
-/** A task can write any result. Whoever makes a path of an entry must check its name and target too. */
+/** A task can write any result, so code that builds a path from an entry must also validate its name and target. */
 export function isLayoutEntry(entry: unknown): entry is LayoutEntry {
   if (!isFields(entry) || typeof entry.name !== "string") return false;
   const { kind, mode = 0, age = 0, target, text } = entry;
@@ -82,7 +82,7 @@ export const sentLayout = { encoding: "json", name: ".skein-layout" } as const;
 
 export interface SentFile {
   readonly mode?: number | undefined;
-  /** For each different time in the file or folder, the newest first, its age among all that was sent. */
+  /** For each distinct modification time in the file or folder, newest first: its rank among the times of all sent files. */
   readonly ages: readonly number[];
 }
 

@@ -14,7 +14,7 @@ export function successfulOutcome(value: unknown): RecordedOutcome {
   return unusable === undefined ? { state: "succeeded", value } : { state: "succeeded", unusable };
 }
 
-/** One value holds the errors of all tasks, so it has neither their stacks nor their output. */
+/** The errors of all tasks are stored in one value, so their stacks and output are omitted. */
 export function unsuccessfulOutcome(
   state: "failed" | "cancelled",
   { stack: _stack, tail: _tail, ...error }: TaskError,

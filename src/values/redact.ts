@@ -25,7 +25,7 @@ export const redacted = "[redacted]";
 
 export interface RedactedField<Value> {
   readonly name: string;
-  /** It is `redacted` if the field is not kept. An object is returned as it is, so its own fields must follow. */
+  /** `redacted` if the field is not kept. An object is returned unchanged, so the caller must redact its fields too. */
   readonly value: Value | string;
   readonly isKept: boolean;
 }
@@ -52,7 +52,7 @@ function mayKeep(owner: object, name: string, value: unknown): boolean {
   if (typeof value === "number" || typeof value === "boolean") return true;
   if (isSecretName(name) || wasSent(owner, name, value)) return false;
   if (typeof value === "string") return isErrorText(name) || !urlWithPassword.test(value);
-  // An instance's objects are its internals, such as the socket of a response.
+  // The object-valued fields of a class instance are its internals, such as the socket of a response.
   return typeof value !== "object" || typeOf(value) === "Date" || !isInstance(owner);
 }
 
@@ -61,8 +61,9 @@ export function isSecretName(name: string): boolean {
 }
 
 /**
- * Whether the field holds data that the failed call sent. A common name counts only next to the field that gives it
- * this meaning, because a `catch` may depend on it elsewhere, as on the `params` of a validator's error.
+ * Whether the field holds data that the failed call sent. A common field name matches only together with another field
+ * that confirms this meaning. In other errors a `catch` may depend on the field, as with the `params` of a validator's
+ * error.
  */
 function wasSent(owner: object, name: string, value: unknown): boolean {
   switch (name) {
@@ -183,7 +184,7 @@ function fieldsOf(error: Error & { readonly errors?: unknown }): object {
   return { name, message, stack, cause, errors, ...own, toJSON: undefined };
 }
 
-/** Makes each copy empty and fills it later, so that it needs no recursion. */
+/** Creates each copy empty and fills it in later, which avoids recursion. */
 class Redactor {
   /** The copies so far, by their originals. A cycle thus stays a cycle, which the caller reports. */
   readonly #copies = new Map<object, unknown>();
@@ -220,7 +221,7 @@ class Redactor {
     // It may hold a password, or a key in its query.
     if (type === "URL") return redacted;
     if (Array.isArray(value)) return this.#items(value, value);
-    // The names of the types stand for the casts.
+    // The casts are safe, because the name of the type is checked first.
     if (type === "Set") return this.#members(value as Set<unknown>);
     if (type === "Map") return this.#pairs(value as Map<unknown, unknown>);
     const data = hasToJson(value) ? value.toJSON("") : value;

@@ -8,8 +8,8 @@ export function isSameJson(first: string, second: string): boolean {
 }
 
 /**
- * One text for all the forms of a parsed value. A date counts as its string, which is how 0.11.0 has stored it. Recorded
- * keys of calls are made from this text, so it must not change.
+ * Returns the same text for all equivalent forms of a parsed value. A date is treated as its string, which is how 0.11.0
+ * stored it. The recorded keys of calls are derived from this text, so it must not change.
  */
 export function canonicalText(value: unknown): string {
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
@@ -28,7 +28,7 @@ export function canonicalText(value: unknown): string {
 function tagText({ $skein: type, of: parts }: Record<string, unknown>): string | undefined {
   if ((type === "Map" || type === "Set" || type === "Object") && Array.isArray(parts))
     return `${type}[${parts.map(canonicalText).toSorted().join()}]`;
-  // The stack says only where the caller has made the error.
+  // The stack is ignored, because it only shows where the caller created the error.
   if (type === "Error") return type + canonicalText({ ...Object(parts), stack: null });
   // Plain JSON gives such a bigint as its digits.
   const isLong = type === "BigInt" && typeof parts === "string" && /^-?\d{16,}$/.test(parts);

@@ -1,4 +1,5 @@
-// Encodes an input or an event, which arrives as it was sent or is refused (Y6). Every call that sends one uses this.
+// Encodes an input or an event, which either arrives unchanged or is rejected (Y6). Every call that sends such a value
+// uses this file.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { encodeValue, type EncodeOptions } from "./encode.ts";
@@ -10,7 +11,7 @@ export function inputRuleOf(task: { readonly input?: unknown; readonly kind?: st
   return task.input || task.kind === "command" ? "converted" : "exact";
 }
 
-/** `what` begins the sentence of a refusal. @throws SkeinError `bad_input`, `too_large` */
+/** `what` is the subject of the error message. @throws SkeinError `bad_input`, `too_large` */
 export function sentJson(value: unknown, what: string, options?: EncodeOptions): string {
   try {
     return encodeValue(value, { input: "exact", ...options });
@@ -19,7 +20,10 @@ export function sentJson(value: unknown, what: string, options?: EncodeOptions):
   }
 }
 
-/** For the calls whose values the cluster does not search for files, so that it could free them. */
+/**
+ * Rejects stored files. The cluster does not search the values of these calls for files, so it could free a file that is
+ * still needed.
+ */
 export const withoutFiles = {
   onFile() {
     throw new BadValue(
@@ -28,7 +32,10 @@ export const withoutFiles = {
   },
 } satisfies EncodeOptions;
 
-/** For a caller that does not know whether the task has a schema. `converted` says what that must accept. */
+/**
+ * For a caller that does not know whether the task has a schema. `converted` describes the conversion, if any, that a
+ * schema must accept.
+ */
 export function namedInput(value: unknown, what: string): { json: string; converted?: string } {
   try {
     return { json: encodeValue(value ?? null, exactly) };

@@ -1,4 +1,4 @@
-// The values that a task emits, and the items in which readers get them (docs/streams.md).
+// The values that a task emits, and the stream items in which readers receive them (docs/streams.md).
 
 import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";

@@ -2,7 +2,7 @@
 // as a success, and only code that reads the value gets an error (Y1).
 //
 // Such a result is recorded as `unusable "the reason"`. That is deliberately not JSON. Outcomes reach clients as
-// the slot wrote them, and a client that predates this format would take any JSON for the real result.
+// the slot wrote them, and a client that predates this format would mistake any JSON for the real result.
 
 import { SkeinError } from "../protocol/errors.ts";
 
