@@ -51,7 +51,7 @@ export interface AgentPorts {
   readonly results: ResultKeeper;
   readonly blobs?: Blobs;
   readonly resolveInput: ResolveInput;
-  /** Whether the worker's work on data has advanced since the last call. */
+  /** Whether the worker's data transfers have made progress since the last call. */
   readonly haveTransfersAdvanced?: () => boolean;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;
@@ -235,7 +235,7 @@ export class Agent {
   #warn({ message, id }: MasterWarning): void {
     const isRepeated = id !== undefined && this.#warned.delete(id);
     if (id !== undefined) this.#warned.add(id);
-    // No more alerts than this are open, so the id that was repeated least recently is of one that has ended.
+    // At most this many alerts are open, so the least recently repeated id belongs to an alert that has ended.
     dropOldest(this.#warned, limits.alertsMax);
     if (!isRepeated) this.#ports.log.warn(message);
   }
@@ -258,7 +258,7 @@ export class Agent {
     const { held, started } = this.#attempts.ranges();
     // Attempts whose reports follow later are listed as held. Otherwise the leader would resend them.
     for (const n of behind) this.#reports.endsOf(n, held);
-    // This sends `made`, so the leader knows the blobs before it judges the reports.
+    // This sends `made`, so that the leader knows the blobs before it processes the reports.
     const data = this.#ports.blobs?.begin(this.#leader ?? 0, this.#term);
     return {
       kind: "register",
@@ -315,7 +315,7 @@ export class Agent {
 
   /** Starts a drain at the worker's own request (a signal). This also works without a leader. */
   leave(reason: string, deadlineMs: number, { leavesBlobs = false } = {}): void {
-    // The leader judges the blobs again, because some may have arrived since an earlier drain.
+    // The leader must check the blobs again, because some may have arrived since an earlier drain.
     if (!this.#leaving.own && !this.#hasOldLeader) this.#ports.blobs?.draining();
     this.#leaving.begin({ exit: true, own: true, deadlineMs, reason, leavesBlobs });
     this.#sayLeaving();
@@ -368,7 +368,7 @@ export class Agent {
     this.#ports.onExit(reason);
   }
 
-  /** Tells the leader that nothing runs here anymore. If slots must be killed, call this afterward. */
+  /** Notifies the leader that nothing runs here anymore. If slots must be killed, call this afterward. */
   goodbye(reason: string): void {
     if (this.#saidGoodbye || this.#leader === undefined) return;
     this.#saidGoodbye = true;
@@ -395,13 +395,16 @@ export class Agent {
     });
   }
 
-  /** Reports what became of the functions that provisional suspensions have abandoned. */
+  /** Reports what abandoned functions did after their provisional suspensions. */
   followUp(followUps: readonly FollowUp[]): void {
     for (const one of followUps) this.#reports.followUp(one);
     this.#turnSoon();
   }
 
-  /** Call this when a process of the app has exited. A drain waits for that, even after the agent has let go of it. */
+  /**
+   * Call this when a process of the app has exited. A drain waits for the exit, even if the agent has already released
+   * the process.
+   */
   appProcessExited(): void {
     if (!this.draining) return;
     this.#hints.loadChanged();
@@ -420,7 +423,7 @@ export class Agent {
     this.#turnSoon();
   }
 
-  /** Call this when the answer of `AgentPorts.port` has changed. */
+  /** Call this when the result of `AgentPorts.port` has changed. */
   portChanged(): void {
     if (this.#attempts.replicas.count > 0 && !this.#ended) this.#sayServing();
   }
@@ -475,12 +478,12 @@ export class Agent {
     return this.#leader;
   }
 
-  /** A silent leader does not count, although its session is still open. */
+  /** An unresponsive leader does not count, although its session is still open. */
   get hasLeader(): boolean {
     return this.#leader !== undefined && !this.#ports.isSilent?.(this.#leader);
   }
 
-  /** Sends the load soon, because a part of it has changed. */
+  /** Schedules a load report, because a part of the worker's load has changed. */
   loadChanged(): void {
     this.#hints.loadChanged();
   }

@@ -1,7 +1,8 @@
 // Tracks this worker's resources and how much of them is in use, in thousandths.
 //
 // `used` counts slots that have attempts, without the cpu and memory that sleeping attempts lend (F5). It
-// exceeds the capacity only when an attempt wakes or borrows (F15), and then nothing fits until it is within the capacity again.
+// exceeds the capacity only when an attempt wakes or borrows (F15). No new attempt fits until it is within the capacity
+// again.
 //
 // `warm` counts idle slots and reserves nothing. An idle process still holds memory, so the pool stops idle
 // slots before a new slot makes used + warm exceed the capacity.
@@ -74,7 +75,7 @@ export class WorkerResources {
     );
   }
 
-  /** Whether the needs can fit before a sleeping attempt has ended. */
+  /** Whether the needs can fit while the sleeping attempts keep the amounts that they cannot lend. */
   fitsBesideSleepers(needs: NeedList): boolean {
     return needs.every(
       ([name, amount]) => (this.#kept.get(name) ?? 0) + amount <= this.capacityOf(name),

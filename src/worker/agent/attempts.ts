@@ -48,7 +48,7 @@ export interface AttemptsOptions extends Omit<
   "room" | "orders" | "events" | "placeShared"
 > {
   readonly amounts: Amounts;
-  /** The first limits of a hosted worker. */
+  /** The initial concurrency limits of a hosted worker. */
   readonly hosted?: Hosted | undefined;
   readonly app?: AppOffer | undefined;
   readonly reports: Reports;
@@ -144,7 +144,7 @@ export class WorkerAttempts {
   }
 
   #acceptRange(sent: StartRange): void {
-    // A hosted worker has no other process in which a suspect could run.
+    // A hosted worker has no separate process in which to isolate a task that is suspected of causing crashes.
     const isSuspect = this.#o.hosted && sent.suspectPerSlot !== undefined;
     const range = isSuspect ? withoutSuspicion(sent) : sent;
     const job = this.#jobs.get(range.job);
@@ -186,16 +186,19 @@ export class WorkerAttempts {
     if (!first) return;
     if (attempts.length < members.length)
       return attempts.forEach((one) => this.#return(one.job.number, one));
-    // The leader has counted the earlier attempts first, so this batch must not take their room.
+    // The leader booked the earlier attempts first, so they are dispatched before this batch can take their capacity.
     this.dispatch();
     const borrows = head?.range.borrows === true;
     if (borrows) this.#lanes.pool.borrowers.add(keyOf(first.job.number, first));
     this.#shared.addBatch(batch, [first, ...others], borrows);
   }
 
-  /** Starts an attempt with the permit of one that waits for it, past the queue and whether it fits or not (F15). */
+  /**
+   * Starts an attempt with the permit of the attempt that waits for it. It bypasses the queue, and starts even if it does
+   * not fit (F15).
+   */
   #borrow(job: WorkerJob, range: StartRange, isNew: (task: number) => boolean): void {
-    // The leader has counted the earlier attempts first, so this one must not take their room.
+    // The leader booked the earlier attempts first, so they are dispatched before this attempt can take their capacity.
     this.dispatch();
     const order = new OrderQueue();
     order.push(job, range, isNew);
@@ -418,7 +421,7 @@ export class WorkerAttempts {
     return this.#jobs.count;
   }
 
-  /** Counts the orders to start attempts, which reveals work that began and ended between two polls. */
+  /** The number of start orders received so far. It reveals work that began and ended between two polls. */
   get ordersReceived(): number {
     return this.#ordersReceived;
   }

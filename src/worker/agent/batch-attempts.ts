@@ -1,7 +1,8 @@
-// The attempts of one input batch on a worker. Only the head is booked, takes a permit and is given to a slot. The others
-// travel with it, and all are reported together, so the leader seldom learns of only some outcomes (R10).
+// The attempts of one input batch on a worker. Only the head books resources, takes a permit and is given to a slot. The
+// other attempts are attached to the head. All are reported together, so the leader seldom receives only some of the
+// outcomes (R10).
 //
-// A cancel never takes an input out of its batch, because a restart must pass the same ones to the function.
+// A cancellation never removes an input from its batch, because a restart must pass the same inputs to the function.
 
 import { isReferenceLine } from "../../protocol/lines.ts";
 import type { BatchOrder } from "../../protocol/model/batching.ts";
@@ -11,20 +12,20 @@ import { unresolvedOutcome } from "./lane.ts";
 
 type Unresolved = Exclude<ResolvedInput, { kind: "input" }>;
 
-/** `input` differs from that of `order` while a stored input is in memory. */
+/** `input` differs from `order.input` while a stored input is loaded in memory. */
 interface Member extends SlotAttempt {
   input: Uint8Array;
   readonly order: { readonly input: Uint8Array };
 }
 
-/** The slot finds that this is not valid JSON, and runs the batch without it. */
+/** A placeholder for an unavailable input. It is not valid JSON, so the slot runs the batch without that member. */
 const noInput = new Uint8Array(0);
 const fetchesMax = 8;
 
 export class BatchAttempts<Attempt extends Member> implements GivenBatch {
   readonly head: Attempt;
   readonly others: readonly Attempt[];
-  /** It differs from `#sent` while the stored inputs of members without an attempt are in memory. */
+  /** Differs from `#sent` while the stored inputs of members that have no attempt are loaded in memory. */
   order: BatchOrder;
   readonly #sent: BatchOrder;
   readonly #cancelled = new Map<Attempt, number>();
@@ -51,13 +52,13 @@ export class BatchAttempts<Attempt extends Member> implements GivenBatch {
     return this.all.some(({ order }) => isStored(order)) || this.#sent.members.some(isStored);
   }
 
-  /** Returns whether no member is wanted anymore, so that the function should stop. */
+  /** Returns true if all members are now cancelled, in which case the function should stop. */
   cancel(attempt: Attempt, code: number): boolean {
     if (!this.#cancelled.has(attempt)) this.#cancelled.set(attempt, code);
     return this.#cancelled.size > this.others.length;
   }
 
-  /** Returns the outcomes of all attempts once it has the last one. */
+  /** Collects one outcome. Returns the outcomes of all attempts once the last one has arrived. */
   collect(outcome: SlotOutcome): readonly SlotOutcome[] {
     const unresolved = this.#unresolved.get(outcome.given);
     this.#outcomes.push(unresolved ? unresolvedOutcome(outcome.given, unresolved) : outcome);
@@ -65,8 +66,8 @@ export class BatchAttempts<Attempt extends Member> implements GivenBatch {
   }
 
   /**
-   * Brings the stored inputs into memory. One that is permanently unavailable fails alone. One that is only out of reach
-   * ends the entire batch, which would otherwise run with other members than before.
+   * Loads the stored inputs into memory. If an input is permanently unavailable, only its attempt fails. If an input is
+   * temporarily unreachable, the entire batch ends, because it would otherwise run with different members than before.
    */
   fetch(resolveInput: ResolveInput, done: (resolved: ResolvedInput) => void): () => void {
     const members = this.#sent.members.map((member) => ({ ...member }));

@@ -29,7 +29,7 @@ interface Device {
 interface Choice {
   readonly round?: string | undefined;
   readonly all: readonly Device[];
-  /** The share of each member that has not ended. A member whose slot dies early gets the same again. */
+  /** The devices of each member that has not ended. A member whose slot dies early gets the same devices again. */
   readonly shares: Map<number, readonly Device[]>;
 }
 
@@ -49,7 +49,10 @@ export class DevicePool {
     return this.#all.some(({ kind }) => needs.some(([name]) => name === kind));
   }
 
-  /** Returns undefined while too few are free. `stopIdle` stops an idle slot with such a device, if there is one. */
+  /**
+   * Returns undefined while too few devices are free. `stopIdle` stops an idle slot that holds such a device, if there is
+   * one.
+   */
   lease(job: WorkerJob, first: FirstAttempt, stopIdle: StopIdle): Lease | undefined {
     const { task, attempt, round } = first;
     const leases = [...this.#leases];
@@ -86,7 +89,9 @@ export class DevicePool {
     return this.#all.filter((one) => one.kind === kind && !taken.has(one));
   }
 
-  /** Leases what an earlier worker's processes may still hold. Undefined names stand for all devices. */
+  /**
+   * Leases the devices that an earlier worker's processes may still hold. If `names` is undefined, it leases all devices.
+   */
   inherit(names: Devices | undefined): DeviceLease | undefined {
     const own = this.#all.filter(({ kind, name }) => !names || names[kind]?.includes(name));
     return own[0] && new Lease(own, { all: own, shares: new Map() }, this.#means);

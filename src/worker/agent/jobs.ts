@@ -33,7 +33,10 @@ export class WorkerJob {
   readonly profile: Profile;
   /** Attempts that wait in the agent's queue. */
   queued = 0;
-  /** The same job before its memory was raised. Attempts that the leader has given up may still belong to it. */
+  /**
+   * This job's entry from before its memory was raised. Attempts that the leader has given up may still refer to that
+   * entry.
+   */
   before: WorkerJob | undefined;
 
   constructor(descriptor: JobDescriptor, { needs, slotKey, shareKey, profile }: Derived) {
@@ -51,7 +54,10 @@ export class Jobs {
   /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
   readonly #known = new Map<JobNumber, KnownAttempts>();
   readonly #profiles = new Map<string, Profile>();
-  /** For each task name, the job from which the others of its kind take what was derived. */
+  /**
+   * For each task name, a job whose derived values are reused by later jobs that run the same function with the same
+   * amounts.
+   */
   readonly #models = new Map<string, WorkerJob>();
 
   get(number: JobNumber): WorkerJob | undefined {
@@ -116,7 +122,10 @@ export class Jobs {
     return { needs: needList(descriptor.needs.amounts), slotKey, shareKey, profile };
   }
 
-  /** Jobs of the same bundle and task share measurements, so a new job starts at the right depth. */
+  /**
+   * Jobs of the same bundle and task share measurements, so a new job starts with the right number of attempts queued per
+   * slot.
+   */
   #profile(key: string): Profile {
     const measured = this.#profiles.get(key);
     if (measured) return measured;
@@ -150,6 +159,6 @@ function slotKeyOf(job: JobDescriptor): string {
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   const runs = code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`;
   const key = `${cache ? "cached " : ""}${runs} ${JSON.stringify(amounts)}${environment?.layers.at(-1)?.hash ?? ""}`;
-  // Children never share with their parents, which may fill all permits while they wait (H1).
+  // Children never share a slot with their parents, because waiting parents may hold all of its permits (H1).
   return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

@@ -1,5 +1,5 @@
 // The set of one job's attempts that a worker knows (jobs.ts). Tasks arrive in ranges, so it stores one bit
-// for each task, in words of 32. A Set of task numbers would be rehashed all the time.
+// for each task, in 32-bit words. A Set of task numbers would be rehashed constantly.
 
 export class KnownAttempts {
   /** Attempt number → index of a word → its bits. Empty words and maps are removed. */

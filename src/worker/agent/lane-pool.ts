@@ -4,8 +4,8 @@
 //   if they are free. Attempts queued on a busy lane hold nothing extra.
 // - A lane whose attempt sleeps lends its cpu and memory, and does not count for `slotsMax`. It takes them
 //   back before it releases them, so nothing is freed twice.
-// - An idle slot stays warm until it times out or a new slot needs its place. Small ones keep no cpu from it,
-//   so tasks of several files can alternate without a new process for each job. Neither do those of the app.
+// - An idle slot stays warm until it times out or a new slot needs its resources. Small idle slots and the app's
+//   idle slots are not stopped to free cpu, so tasks of several files can alternate without a new process for each job.
 // - The app's last idle slot never times out, so the app's timers and connections outlast a quiet period.
 // - After a slot exits without running anything, further starts are delayed with exponential backoff.
 
@@ -38,7 +38,10 @@ const idleStopMs = 300_000;
 /** After this many consecutive slots exit without running anything, attempts return to the leader. */
 const failuresMax = 5;
 const startRetryMs = 100;
-/** An idle slot with less memory of its own is small. Small ones may take an eighth of the worker's memory. */
+/**
+ * An idle slot that uses less private memory than this counts as small. Small slots may take an eighth of the worker's
+ * memory.
+ */
 const smallMiB = 64;
 const smallShare = 1 / 8;
 /** The share of the worker's memory that the app's idle slots may take, and the assumed size of an unmeasured one. */
@@ -48,7 +51,7 @@ const appBytesGuess = 256 * 2 ** 20;
 export class LanePool {
   /** The slots that are booked for shared attempts. Their lanes are in the pool only while they are idle. */
   sharedSlots = 0;
-  /** The attempts that run with the permit of one that waits for them. */
+  /** The attempts that have borrowed the permit of an attempt that waits for them. */
   readonly borrowers = new Set<string>();
   readonly #o: LanePoolOptions;
   readonly #lanes = new Map<number, Lane>();
@@ -82,7 +85,7 @@ export class LanePool {
     return Math.min(slotsMax, awakeSlotsMax(processesMax - this.#asleep.size));
   }
 
-  /** Lanes that have woken may exceed the limit. */
+  /** The count can exceed the limit when sleeping lanes wake. */
   get hasFreeSlot(): boolean {
     return this.#awakeCount - this.#idle.size < this.#awakeMax;
   }
@@ -109,7 +112,10 @@ export class LanePool {
     return found;
   }
 
-  /** The least loaded busy lane that can serve this job, if it is at most half full and has moved since then. */
+  /**
+   * The least loaded busy lane that can serve this job, if it is at most half full and has made progress since
+   * `movedSince`.
+   */
   laneWithRoom(job: WorkerJob, movedSince: number): Lane | undefined {
     if (job.profile.weight > laneFull / 2) return undefined;
     let found: Lane | undefined;
@@ -136,7 +142,8 @@ export class LanePool {
     if (lease === "held") return undefined;
     const lane = new Lane(this.newSlotId(), job);
     lane.lease = lease;
-    // A member's devices are chosen for its round. What a command leaves running must exit before the next one starts.
+    // A gang member's devices are chosen for one round. Processes that a command leaves running must exit before the next
+    // command starts.
     lane.isSingleUse = lease !== undefined && (isMember || job.descriptor.code.kind === "command");
     this.#lanes.set(lane.id, lane);
     lane.slot = (lease?.around(executor) ?? executor).start(
@@ -166,7 +173,7 @@ export class LanePool {
     return !isEarly;
   }
 
-  /** Stops idle slots for a shared slot, whose amounts are taken already. */
+  /** Stops idle slots to make room for a shared slot whose amounts are already booked. */
   makeRoomForBooked(needs: NeedList): void {
     this.makeRoom(needs.map(([name]) => [name, 0]));
     while (this.#idle.size > 0 && this.#awakeCount > this.#awakeMax) this.#stopLongestIdle();
@@ -182,13 +189,13 @@ export class LanePool {
     const held = needs.filter(([name]) => name !== "cpu");
     while (this.#idle.size > 0 && !room.fitsBesideWarm(held)) this.#stopLongestIdle();
     if (room.fitsBesideWarm(needs)) return;
-    // Most tasks declare only cpu, which then stands for their memory too.
+    // Most tasks declare only cpu, so it also serves as a proxy for their memory.
     const smallMax = Math.floor(((room.capacityOf("memory") / 1_000) * smallShare) / smallMiB);
     const small = [...this.#idle].filter(
       ({ slot }) => (slot?.ownBytes ?? Infinity) < smallMiB * 2 ** 20,
     );
     const kept = new Set([...small.toReversed().slice(0, smallMax), ...this.#keptForApp()]);
-    // The cpu of those that are kept counts as free, or they would push out every larger one.
+    // The cpu of the kept slots counts as free. Otherwise they would cause every larger idle slot to be stopped.
     const cpu = [...kept].reduce((left, { job }) => left - cpuOf(job.needs), cpuOf(needs));
     for (const lane of this.#idle) {
       if (!kept.has(lane) && !room.fitsBesideWarm([["cpu", cpu]])) this.#stop(lane);
@@ -270,7 +277,7 @@ export class LanePool {
     this.#idleTimer ??= clock.after(idleStopMs, () => this.#stopIdle());
   }
 
-  /** Takes in the idle lane of a shared slot, until it is removed. */
+  /** Adds the idle lane of a shared slot to the pool, until the lane is removed. */
   keepWarm(lane: Lane): void {
     this.#lanes.set(lane.id, lane);
     this.settle(lane);
@@ -314,7 +321,7 @@ export class LanePool {
 
   /** Counts a slot that exited without running anything. Returns the delay before the next start. */
   slotFailed(reason: string): number {
-    // Idle slots would otherwise keep the descriptors for minutes.
+    // Idle slots would otherwise hold their file descriptors for minutes.
     if (lacksOpenFiles(reason)) for (const lane of this.#idle) this.#stop(lane);
     const waitMs = Math.min(5_000, startRetryMs * 2 ** ++this.#failures);
     this.#startAfter = this.#o.clock.now() + waitMs;
