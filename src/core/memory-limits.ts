@@ -180,7 +180,10 @@ export function queuesHoldingDelays(sized: Sized): ReadonlySet<string> {
   return bytes >= memoryUse(state, memory).bytesMax / 10 ? queues : new Set();
 }
 
-/** A job that wakes is then packed again, and only its tenant takes more memory than before. */
+/**
+ * Whether ready jobs are packed too. If so, a job that wakes is packed again, and only the record of its tenant takes
+ * extra memory.
+ */
 function packsReadyJobs(state: State): boolean {
   return spillsBacklog(state) && state.packing.spill.objectBytesMax < Infinity;
 }

@@ -141,7 +141,10 @@ function beingServed(
   return Math.min(serving, least);
 }
 
-/** A job with a key may be far behind only because of that key. */
+/**
+ * The ticket of the class's first job. A job with a key is ignored, because it may lag far behind only because of that
+ * key.
+ */
 function oldestTicket(own: TaskClass | undefined): number {
   const job = own && peekFront(own);
   return job && (job.kind.spec.concurrency === null || job.kind.spec.batch) ? job.ticket : Infinity;

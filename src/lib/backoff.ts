@@ -20,7 +20,7 @@ export function backoffMs(
   return Math.ceil(random() * exponentialMs(tries, options));
 }
 
-/** A `random` for tries that are so costly that one must never come right after another. */
+/** A `random` that yields at least one half, for tries that are too costly to follow each other without a delay. */
 export function upperHalf(): number {
   return (1 + Math.random()) / 2;
 }

@@ -47,7 +47,7 @@ export class ConservativeClock {
     this.#isNew = earlier === undefined;
   }
 
-  /** Tells a clock without earlier readings of a time that has certainly come. */
+  /** Initializes a clock that has no earlier readings with a time that is known to have passed. */
   beginAt(wall: number): void {
     if (!this.#isNew) return;
     this.#isNew = false;
@@ -55,7 +55,7 @@ export class ConservativeClock {
     this.#readings = [[...this.#peak]];
   }
 
-  /** Takes a reading, and returns the time that has certainly come. It is never later than the system's. */
+  /** Takes a reading, and returns a lower bound of the current time. It is never later than the system's clock. */
   wall(): number {
     const at = this.#ranMs;
     const ahead = this.#clock.wall() - at;
@@ -72,13 +72,13 @@ export class ConservativeClock {
     return at + believed;
   }
 
-  /** Takes a reading, and returns the time that may have come. It is never earlier than the system's. */
+  /** Takes a reading, and returns an upper bound of the current time. It is never earlier than the system's clock. */
   latest(): number {
     this.wall();
     return Math.max(this.#clock.wall(), this.#ranMs + this.#peak[1]);
   }
 
-  /** What the next process continues with. */
+  /** The readings to persist for the next process. */
   saved(): Readings {
     this.wall();
     const readings = this.#readings.map(([at, ahead]) => [at, ahead] as const);
@@ -107,7 +107,7 @@ export async function openConservativeClock(
     (saving = saving
       .then(() => writeFile(temp, JSON.stringify(conservative.saved()), options))
       .then(() => rename(temp, file))
-      // With older readings, the next process only deletes later.
+      // If the save fails, the next process uses older readings, which only delays deletions.
       .catch(() => {}));
   const saveOften = () => {
     void save();

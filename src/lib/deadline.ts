@@ -73,8 +73,9 @@ export class IdleTimer {
 }
 
 /**
- * A timer that fires at the earliest time that was asked for, and says how late it is. Lateness is a stall of this
- * process, which its owner must not blame on others. `within` never postpones a pending time, since that would hide a stall.
+ * A timer that fires at the earliest requested time, and reports how late it is. Lateness means that this process has
+ * stalled, so the owner must not blame it on other processes. `within` never postpones a pending deadline, because that
+ * would hide a stall.
  */
 export class Deadline {
   readonly #clock: Clock;
@@ -117,7 +118,7 @@ export class Deadline {
   }
 }
 
-/** Spaces out a poll while nothing happens. The pause is as long as the quiet before it, up to a limit. */
+/** Slows a poll down while nothing happens. Each pause is as long as the idle time before it, up to a limit. */
 export class IdleBackoff {
   readonly #clock: Pick<Clock, "now">;
   readonly #pauseMsMax: number;

@@ -1,4 +1,4 @@
-// A generator that stands for an iterator which is opened on first use.
+// A generator that delegates to an iterator, which it opens on first use.
 
 /**
  * Like `yield* await open()`, except that `return` and `throw` reach the source during a pending `next`. A plain

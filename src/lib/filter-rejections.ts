@@ -34,6 +34,6 @@ function install(): () => void {
     return isFiltered || Reflect.apply(usual, this, given);
   }
   Reflect.set(process, "emit", emit);
-  // If a library has wrapped it meanwhile, it stays, and passes everything on.
+  // If a library has wrapped `process.emit` again meanwhile, this wrapper stays installed, and forwards every event.
   return () => void (Reflect.get(process, "emit") === emit && Reflect.set(process, "emit", usual));
 }

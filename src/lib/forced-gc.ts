@@ -1,4 +1,4 @@
-// Collections that stop the thread until they are done. Those of garbage.ts run in steps.
+// Forces garbage collections that block the thread until they finish. Those of garbage.ts are incremental.
 
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";

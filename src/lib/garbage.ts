@@ -59,7 +59,7 @@ export function collectSmallHeap(
   clock: Clock = systemClock,
 ): Disposable {
   const check = growthCheck(thread, {
-    // So the first check collects the garbage of the start, which an idle master would keep: 7 MiB.
+    // With a baseline of 0, the first check collects the garbage from startup, which an idle master would keep: 7 MiB.
     least: 0,
     bytesOf: ({ old }) => old,
     isDue: (growth, { old }) => old <= smallHeapBytesMax && growth >= (old - growth) / 2,

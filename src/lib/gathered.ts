@@ -1,5 +1,5 @@
-// Turns the calls that are made before the next turn of the event loop into one. Code that handles a single item can then
-// run for hundreds concurrently, and pay for one round trip per step.
+// Batches the calls that are made before the next turn of the event loop into one call. Code that handles a single item
+// can then run for hundreds of items concurrently, and pay for one round trip per step.
 
 /** `load` gets at most `keysMax` keys, and returns one value for each in their order. If it rejects, so do those calls. */
 export function gathered<Key, Value>(

@@ -3,8 +3,8 @@
 //
 // A pid proves nothing, because the system reuses it. There are three proofs:
 //
-// - The process is a child that has not been collected. `ChildProcess.kill` checks that.
-// - It has the birth that was recorded with its pid. Windows and a Linux without /proc report no births.
+// - The process is a child that has not been reaped. `ChildProcess.kill` checks that.
+// - It has the start time (`birth`) that was recorded with its pid. Windows and a Linux without /proc report none.
 // - It belongs to a slot, by its process group or its cookie (worker/slots/common/process-tree.ts).
 //
 // Use an identity to decide which process to signal, never to conclude that one has exited. A process that
@@ -15,7 +15,10 @@ import { bootId, pidNamespace, startTime, statFields, switchesOf } from "./proc.
 
 export interface RecordedProcess {
   readonly pid: number;
-  /** Tells the process from any other with its pid: a later one, or one in another container. */
+  /**
+   * The start time, which distinguishes the process from any other with its pid: a later one, or one in another
+   * container.
+   */
   readonly birth: string;
 }
 
@@ -28,7 +31,7 @@ export function birthOf(pid: number): string {
   return started === undefined || isAmbiguous ? "" : [bootId(), pidNamespace(), started].join(" ");
 }
 
-/** Whether the recorded process has its pid here and now. "unknown" means that some process has it. */
+/** Whether the recorded process is running here. "unknown" means that a process has its pid, but cannot be identified. */
 export function presenceOf({ pid, birth }: RecordedProcess): "present" | "absent" | "unknown" {
   if (!isRunning(pid)) return "absent";
   // Version 0.8.0 recorded an unknown birth as spaces.

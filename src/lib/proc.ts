@@ -55,7 +55,7 @@ export function ownThreadId(): number | undefined {
   }
 }
 
-/** False only if the process is known to have started none that still runs. Linux only. */
+/** False only if the process is known to have no running children. Linux only. */
 export function mayHaveChildren(pid: number): boolean {
   return read(`/proc/${pid}/task/${pid}/children`) !== "";
 }

@@ -1,7 +1,8 @@
-// Lets small items share requests. One request is in flight at a time, and the items that arrive meanwhile form the next.
+// Batches small items into shared requests. One request is in flight at a time, and the items that arrive meanwhile
+// form the next request.
 //
-// This is only a shortcut. After a failure, each caller sends its item alone, with the usual retries and errors. That also
-// serves a server that lacks the route.
+// This is only an optimization. After a failure, each caller sends its item alone, with the usual retries and errors.
+// That fallback also handles a server that lacks the batch route.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 

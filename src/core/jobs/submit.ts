@@ -215,7 +215,7 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
   if (attempt === 1 || !all || all.size < limits.childrenMax) return;
   const children: number[] = [];
   for (const [number, record] of all) {
-    // A child that runs again is exempt from the limit, so it displaces none that may still be claimed.
+    // A new run of an earlier child is exempt from the limit, so it does not evict children that may still be claimed.
     if (isInvoke(record) || record.final || (firstRun && !record.continuedBy)) continue;
     const child = turn.state.jobs.ifUnpacked(number);
     if (!child || isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;

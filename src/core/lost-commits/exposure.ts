@@ -37,8 +37,9 @@ export function openLoss({ losses }: State, queue: string): CommitLoss | undefin
 }
 
 /**
- * Whether an operator must check the job before acknowledging the loss. That includes every new job with a caller's id,
- * which the lost span may have had too. If it is still delayed or blocked, its `once` steps come after the acknowledgement.
+ * Whether an operator must check the job before acknowledging the commit loss. That includes every new job with a
+ * caller's id, because the lost batches may have had a job with the same id. If such a job is still delayed or blocked,
+ * its `once` steps would run after the acknowledgement.
  */
 export function needsCheck(loss: CommitLoss, job: Named, hasWithheldStep: boolean): boolean {
   const mayRepeat = hasWithheldStep || job.callerId !== "";
@@ -108,10 +109,11 @@ export function datedSpec(state: State, request: NewJob): JobSpec {
   const { known } = state.losses;
   const jobOf = (id: string | null | undefined) =>
     id ? state.jobs.peek(state.jobNumbers.get(id) ?? 0) : undefined;
-  // The job that a retry repeats may have left the state. Its own date is then in the spec.
+  // The job that a retry repeats may have left the state. Its `datesFrom` is then already in the retry's spec.
   const dates = [spec.datesFrom, request.replaces?.[0]];
   for (const job of [jobOf(idAbove(spec)), jobOf(spec.retryOf)]) dates.push(job && dateOf(job));
-  // These links end with the acknowledgement, or a chain of successors would be exposed forever.
+  // A job inherits exposure from its sender or trigger only until the loss is acknowledged. Otherwise a chain of
+  // successors would be exposed forever.
   const sender = state.jobs.peek((request.parent ?? request.actor?.taskToken)?.job ?? 0);
   for (const job of [sender, jobOf(trigger?.job)])
     if (job && known.some((loss) => !loss.isAcknowledged && isExposed(job, loss)))

@@ -53,7 +53,7 @@ export function outgrow(state: State, job: Job, task: number): void {
   state.outgrown.add(job);
   const { counts } = job.tasks;
   const isCommon = size >= haltMin && size > (counts[taskState.succeeded] ?? 0);
-  // One entry wakes them all, so their number needs a bound (K7).
+  // A single entry wakes all tasks that wait for the raise, so their number must be bounded (K7).
   if (!isCommon && size < limits.sliceTasksMax) return;
   if ((counts[taskState.ready] ?? 0) > 0) closeJob(state, classFor(state, job), job);
   outgrown.halts = true;

@@ -40,7 +40,10 @@ export function packWaiting(state: State): boolean {
   return duePages.size > pagesLeft;
 }
 
-/** Packs while a snapshot is loaded. The indexes are not complete yet, so it leaves the jobs that are in any. */
+/**
+ * Packs jobs while a snapshot is loaded. The indexes are not complete yet, so it skips jobs that an index may
+ * reference.
+ */
 export function packLoaded(state: State): void {
   const pages = Math.max(0, state.jobs.duePages.size - pagesLeft);
   packPages(state, pages, (job) => waitsLong(state, job) && fitsOldRow(job));
@@ -75,7 +78,10 @@ function waitsLong({ time }: State, job: Job): boolean {
   return isDormant(job) || job.wakeTime > time + soonMs;
 }
 
-/** Placement looks at the first jobs of every class in each turn, so packing those would only move them back and forth. */
+/**
+ * Placement reads the first jobs of every class in each turn, so packing those would only cause them to be unpacked
+ * again.
+ */
 function isInUse({ packing, classes }: State, job: Job): boolean {
   if (packing.recent.has(job.number)) return true;
   const own = classes.get(keyOfClass(job));

@@ -179,7 +179,10 @@ export class Row implements PackedJob {
     return this.#keys().parentKey;
   }
 
-  /** Parents are set apart all at once. Their rows would have to be rewritten, so only their wait queue records it. */
+  /**
+   * Parent jobs are moved to a separate class all together. To avoid rewriting their rows, only that class's wait queue
+   * records the move.
+   */
   get apartKey() {
     if (this.#has(traits.split)) return this.parentKey + this.#text("splitKey");
     if (this.phase !== "ready") return null;

@@ -38,7 +38,7 @@ export function aheadDepth(state: State, job: Job): number {
   // ahead.
   if (measure !== job && job.attempts >= triesAheadMax * job.tasks.count) return 0;
   const micros = measure.runCount > 0 ? averageOf(measure) : reuseMicros;
-  // The attempts of a shared slot may all begin together, and then none ends before this time has passed.
+  // The attempts of a shared slot may all begin together, and then no permit is freed for one entire run time.
   if (micros > limits.aheadAgeMs * 1_000) return 0;
   const byTime = Math.floor((limits.aheadMs * 1_000 * perSlotOf(job)) / micros);
   const depth = Math.min(byTime, limits.aheadPerWorker, finished);

@@ -38,6 +38,7 @@ export function chooseForRetry(
   if (!other) return preferred;
   const { until = 0, streak } = avoided.find(({ worker }) => worker === other.worker.number) ?? {};
   if (until === 0 && !streak) return other.ahead ? (preferred ?? other) : other;
-  // The next task has a wait of its own. Nothing is sent ahead, because that worker may yet turn out broken.
+  // Only one task is assigned, because the next task has its own avoidance period. Nothing is sent ahead, because the
+  // worker may still turn out to be broken.
   return other.ahead ? preferred : { ...other, count: 1, isProbe: streak !== undefined };
 }

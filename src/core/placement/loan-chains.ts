@@ -69,7 +69,10 @@ export class LeadingChains {
     return this.#chains.get(worker);
   }
 
-  /** The oldest of the deepest borrowers. One that sleeps is represented by its lender, which lends to its children. */
+  /**
+   * The oldest of the deepest borrowers. A sleeping borrower is represented by its lender, which lends to that
+   * borrower's children.
+   */
   #deepestOn(worker: Worker): AttemptName | undefined {
     let deepest: AttemptName | undefined;
     let most = 0;

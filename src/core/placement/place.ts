@@ -253,7 +253,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       ? Math.min(keyRoom(state, job), rateRoom(state, queue, job, turn.time))
       : Infinity;
     const spare = roomBesideGang(state, job);
-    // Unless the gang needs its key, the same goes for the whole class.
+    // If only the gang's key blocks this job, try the next job. Otherwise the entire class is blocked.
     if (spare === 0 && hasKeyOfGang(state, job)) continue;
     const most = Math.min(step.most, spare, queueRoom(queue), byKeyAndRate);
     if (most === 0) return 0;
@@ -273,7 +273,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       const count = assignRun(turn, run);
       if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
       if (job.spec.batch) {
-        // Even a small batch may have looked at the tasks for a full one.
+        // Even a small batch may have scanned as many tasks as a full batch needs.
         room.checks -= Math.min(job.spec.batch.size, count + own.ready) * checksPerMember;
         // The next job of its wait queue may be in a class that has been tried already.
         room.recheckAt = turn.time;

@@ -76,7 +76,10 @@ function isSplit({ splitFrom }: TaskClass): boolean {
   return splitFrom !== null;
 }
 
-/** Otherwise an old job that waits for its key would let newer ones overtake the split-off jobs of their own keys. */
+/**
+ * Compares classes by their first open jobs. Otherwise an old job that waits for its key would let newer jobs of its
+ * class overtake the split-off jobs with the same keys.
+ */
 function isNextSooner(a: TaskClass, b: TaskClass): boolean {
   return isMoreUrgent(a, b, (own) => frontOf(own.open) ?? frontOf(own));
 }
@@ -90,7 +93,10 @@ function isMoreUrgent(a: TaskClass, b: TaskClass, head = headOf): boolean {
   return headA && headB ? byTicket(headA, headB) : byText(a.key, b.key) < 0;
 }
 
-/** With tenants, a job that waits for its key must not win the turn for the other jobs of its class. */
+/**
+ * The job by which a class is ranked. With tenants, a job that waits for its key must not give precedence to the other
+ * jobs of its class.
+ */
 function headOf(own: TaskClass): Job | undefined {
   const oldest = frontOf(own);
   return oldest?.ticket === 0 ? oldest : (frontOf(own.open) ?? oldest);

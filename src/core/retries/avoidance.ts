@@ -21,13 +21,13 @@ import { isFailing, progressTimeOf, runsSimilar } from "./streaks.ts";
 
 export interface Avoided {
   readonly worker: WorkerNumber;
-  /** Before this cluster time, the retry does not go there. After it, it does if no other worker is free. */
+  /** The retry avoids the worker until this cluster time. Afterward it uses that worker if no other is free. */
   readonly until: number;
   /** Set if the retry would go there as a probe. */
   readonly streak?: Streak;
 }
 
-/** `eligible` are the workers that could run the task once they have room. Not all of them are ever avoided. */
+/** `eligible` are the workers that could run the task once they have room. The retry never avoids all of them. */
 export function avoidedBy(
   state: State,
   job: Job,

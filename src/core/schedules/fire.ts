@@ -92,7 +92,8 @@ function runOrSkip(
   wall: number,
   run: NewRun,
 ): ScheduleFired["run"] | Refusal {
-  // The second test keeps a clock that was far ahead during the loss from stopping the schedule for that long.
+  // If the clock was far ahead during the commit loss, `hasSteppedBack` keeps the schedule from skipping all runs until
+  // that time.
   const isLost = ({ untilWall }: CommitLoss) =>
     wall <= untilWall && !hasSteppedBack(untilWall, turn.wall);
   if (turn.state.losses.known.some(isLost))

@@ -160,7 +160,10 @@ function remove(turn: Turn, erasure: Erasure, names: readonly JobName[]) {
   return deleteJobs(turn, { kind: "deleteJobs", step: "remove", jobs, among, asked: 0 });
 }
 
-/** A rate or a pause would keep the tenant's name for its entire period. Another app may share the limit. */
+/**
+ * Drops the tenant's limit buckets, because a rate or a pause would keep the tenant's name for its entire period. They
+ * are kept if another app may share the limit.
+ */
 function forgetBuckets(turn: Turn, { tenant, app }: Erasure): void {
   const { ledger, apps } = turn.state;
   if (app !== null && apps.size > 1) return;

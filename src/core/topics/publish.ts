@@ -79,8 +79,9 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
 }
 
 /**
- * A subscription that has begun since the leader read them comes after the message. An older one is missing only if the
- * leader saw its removal in a batch that was then lost.
+ * Whether the leader's list of subscribers is out of date. A subscription that began after the list was read is ordered
+ * after the message. An older subscription is missing from the list only if the leader saw its removal in a batch that
+ * was then lost.
  */
 function isStale(
   { state, term }: Turn,

@@ -27,7 +27,7 @@ export function mayChildHaveUndo({ kinds, definitions, removedUndos }: State): b
   return false;
 }
 
-/** A deploy that removes an undo may be a rollback, so it does not cancel what the earlier code may owe. */
+/** A deploy that removes an undo may be a rollback, so a job that may have run the earlier code still gets its undo. */
 function isUndoDefined(state: State, job: ScannedJob): boolean {
   if ((state.definitions.get(job.spec.task)?.task ?? job.spec).undo) return true;
   return keepsRemovedUndo(state) && hasOverlappedUndo(state, job);

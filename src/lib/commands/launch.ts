@@ -1,4 +1,4 @@
-// What start-command.ts asks of the two ways in which it starts a process on Linux.
+// The interface between start-command.ts and its two ways of starting a process on Linux.
 
 import { constants } from "node:os";
 
@@ -14,7 +14,7 @@ export interface Launch {
 
 export type OnExit = (code: number | null, signal: string | null) => void;
 
-/** Returns the pid, or undefined if nothing has started. The process keeps this one alive. */
+/** Returns the pid, or undefined if nothing has started. The child keeps this process alive. */
 export type Launcher = (launch: Launch, onExit: OnExit) => number | undefined;
 
 /** Decodes a status of `waitpid`. Real-time signals have no names. */

@@ -58,7 +58,7 @@ function reportsFailedExec({ spawn, wait }: Libc): boolean {
 
 function createLauncher(loaded: Libc): Launcher {
   const running = new Map<number, OnExit>();
-  // libuv waits only for its own children, and this only for the others.
+  // libuv reaps only the children that it has started, and this function reaps only those from `posix_spawn`.
   const reap = () => {
     for (const [pid, onExit] of running) {
       const status = loaded.wait(pid, flags.noHang);

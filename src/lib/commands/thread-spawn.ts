@@ -1,7 +1,7 @@
 // Starts a command with Node's `spawn`, and still learns how it has ended. This is for systems that lack `posix_spawn`.
 //
-// Only the event loop that has started a child reaps it. So a thread starts the command and then blocks. The dead command
-// remains a zombie, whose status this thread reads from /proc before it lets the other one continue.
+// Only the event loop that has started a child reaps it. So a helper thread starts the command and then blocks. The
+// exited command remains a zombie, and this thread reads its status from /proc before it unblocks the helper thread.
 
 import { Worker } from "node:worker_threads";
 import { statFields } from "../proc.ts";

@@ -31,7 +31,7 @@ export interface LockHeld {
 }
 
 export interface LockWaitOptions {
-  /** How long to wait for any holder. One that was just told to stop may not have recorded that yet. */
+  /** How long to wait for any holder. A holder that was just asked to stop may not have recorded that yet. */
   readonly graceMs?: number | undefined;
   /** Called once if the holder is shutting down. */
   readonly onWait?: ((by: string) => void) | undefined;

@@ -62,7 +62,7 @@ export function fileSystemOf(folder: string): FileSystem {
   return { kind: "disk" };
 }
 
-/** Names the folder's file system if it ends with the machine's uptime or with a container. */
+/** Returns the name of the folder's file system if its contents are lost at a reboot or with the container. */
 export function volatileName(folder: string): string | undefined {
   if (!isLinux) return undefined;
   const type = statfsSync(folder).type >>> 0;

@@ -17,7 +17,10 @@ export function systemCode(error: unknown): string {
   return isQuota ? "EDQUOT" : String(error.code);
 }
 
-/** Checks another program's output for the system's words. Its exit code does not tell. */
+/**
+ * Checks another program's output for the system's out-of-space messages, because its exit code does not show the
+ * cause.
+ */
 export function saysNoSpace(output: string): boolean {
   return /ENOSPC|No space left on device|quota exceeded/i.test(output);
 }

@@ -1,4 +1,5 @@
-// One HTTP connection to a server. It carries one call at a time, and knows whether that call can have arrived.
+// One HTTP connection to a server. It serves one call at a time, and tracks whether that call may have reached the
+// server.
 
 import type { Socket } from "node:net";
 import { readOnAfterFailedWrites } from "../port/read-on.ts";
@@ -19,7 +20,7 @@ export class Connection {
   readonly socket: Socket;
   /** When its last call ended, or 0 if it is new. */
   idleSince = 0;
-  /** Its last call was `fresh`, so it is newer than the connections that have fallen silent. */
+  /** Its last call was `fresh`, so it is newer than the connections that stopped responding. */
   isReplacement = false;
   /** How many of its last responses in a row have said that the server is unavailable. */
   unavailable = 0;
@@ -57,8 +58,8 @@ export class Connection {
   }
 
   /**
-   * Returns what is left to write of the head. TCP takes one write even if the other side has closed, and
-   * refuses only the next. So the first byte goes ahead, and a closed connection refuses the request itself.
+   * Writes the first byte of the head separately, and returns the rest. TCP accepts one write even if the peer has
+   * closed, and fails only the next. So on a closed connection, the write of the request itself fails.
    */
   probe(head: string): string {
     if (!this.#isLoopbackTcp) return head;
@@ -72,7 +73,7 @@ export class Connection {
     if (this.socket.isPaused()) this.socket.resume();
   }
 
-  /** Gives the socket away, as after a 101. */
+  /** Transfers ownership of the socket to the caller, as after a 101. */
   detach(): Socket {
     this.#user = undefined;
     this.socket.off("timeout", this.#timedOut);

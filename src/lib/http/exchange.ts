@@ -51,7 +51,8 @@ export class Exchange implements ConnectionUser {
       this.#resolve = resolve;
       this.#reject = reject;
     });
-    // A file may fail to open while the request waits for a connection, which would end the process.
+    // A file may fail to open while the request waits for a connection, and that unhandled error would crash the
+    // process.
     if (body instanceof Readable) body.on("error", (error) => this.fail(error));
     try {
       signal?.throwIfAborted();
@@ -105,7 +106,7 @@ export class Exchange implements ConnectionUser {
     const connection = this.#connection;
     if (!connection) return;
     const source = this.#request.body;
-    // It may be a stream, which nobody would read.
+    // The response may be an endless stream, which no caller would read.
     if (this.#isAbandoned && head && !isComplete) return this.fail(this.#request.signal?.reason);
     if (head?.status === 101) return this.#upgrade(connection, head, rest);
     const mayUpload = this.#phase === "continue" && interim?.some(({ status }) => status === 100);
@@ -237,5 +238,5 @@ export function headOf({ statusCode, headers }: HttpResponse) {
   return { status: statusCode, header };
 }
 
-/** No error of Skein is longer, and a router's page need not be read to its end. */
+/** No error response of Skein is longer, and a router's error page need not be read completely. */
 export const errorCharsMax = 65_536;

@@ -14,12 +14,12 @@
 // - A request takes effect at most once. It is resent only if a standby behind a router asks for that (D21), and any
 //   other retry is up to its caller.
 // - A router may tie a connection to one instance, so a connection that stays unavailable is replaced.
-// - A router may forget an idle connection without a word to either side. So none is used after `idleMs`, or after
-//   another one to the same origin was lost.
+// - A router may drop an idle connection without notifying either side. So none is used after `idleMs`, or after
+//   another connection to the same origin was lost.
 // - A handshake costs a master far more than a request, so the retries that an overload causes could prolong it (I15).
-//   All requests that follow a silence wait for one new connection, and the old ones stay until that has responded.
+//   All requests that follow a timeout wait for one new connection, and the old ones stay open until it has responded.
 // - Only a request that is awaited keeps the process alive, so a pool need not be closed. Node cannot exit during a TCP
-//   connect, so one that its host does not accept lasts only while a request is awaited.
+//   connect, so a connect that its host does not accept is kept only while a request is awaited.
 
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
@@ -57,7 +57,7 @@ interface Origin {
   readonly replacing: LimitFunction;
   /** When a `fresh` request last got a response. */
   replacedAt: number;
-  /** The newest is last and is taken first, so that a surplus grows old and closes. */
+  /** The newest connection is last and is reused first, so that surplus connections age out and are closed. */
   readonly idle: Connection[];
   /** The requests whose callers are waiting for a response. */
   awaited: number;
@@ -66,12 +66,18 @@ interface Origin {
 
 /** The checksums of a blob's chunk are in a header. This is enough for a blob of 32 TiB. */
 const headBytesMax = 256 * 1024;
-/** A router that chooses between two instances at random misses the leader this often once in 2,000 requests. */
+/**
+ * With a router that chooses between two instances at random, one request in 2,000 misses the leader on all these
+ * resends.
+ */
 const resendsMax = 10;
 const resendBackoff = { firstMs: 4, maxMs: 200 };
 /** The connections to one origin that may be opening at once. After a timeout, it is one. */
 const dialsMax = 8;
-/** For this long after a new connection has responded, the silence is blamed on the old ones, and not on the master. */
+/**
+ * For this long after a new connection has responded, timeouts are attributed to the old connections, and not to the
+ * master.
+ */
 const replacedMs = 1_000;
 /** A host that is up accepts a connection within this time. */
 const acceptMs = 1_000;
@@ -80,7 +86,10 @@ const recheckMs = 100;
 const foreverMs = 2 ** 31 - 1;
 /** The second is the timeout of address resolution on a local network. */
 const dialTimeoutCodes = ["ETIMEDOUT", "EHOSTUNREACH"];
-/** After one such response, a router that chooses per request needs no new handshake. */
+/**
+ * A connection is replaced after this many "unavailable" responses in a row. One is tolerated, because a router that
+ * chooses an instance per request needs no new connection.
+ */
 const unavailableMax = 2;
 /**
  * Requests without a token, and the statuses that show that no proxy port is behind the address. The first changes and
@@ -326,7 +335,7 @@ export async function dialFor(
 
 type Send = (request: HttpRequest) => Promise<HttpResponse>;
 
-/** To the caller, a master of another database is like an address at which nothing listens. */
+/** The caller sees a master of another database as an address at which nothing listens. */
 function withinDatabase({ database }: Dials, request: HttpRequest, send: Send) {
   if (database?.id === undefined) return withResends(request, send);
   const headers = { ...request.headers, [databaseHeader]: database.id };
@@ -357,8 +366,9 @@ function mayExposeOwnToken({ headers }: Addressed, socket: Socket): boolean {
 }
 
 /**
- * A master with --cert looks like a proxy, and accepts the cluster's own token. A port behind a proxy refuses it, but
- * only after the proxy has read it. So a request without the token first asks which of them this is (D5).
+ * A master with --cert looks like a proxy to the client, and accepts the cluster's own token. A
+ * port behind a proxy refuses that token, but only after the proxy has read it. So a request without the token first
+ * determines which of the two this is (D5).
  */
 async function ruleOutProxy(
   { origin, signal, silenceMs = probeMs }: Addressed,

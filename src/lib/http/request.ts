@@ -18,13 +18,19 @@ export interface HttpRequest {
   readonly silenceMs?: number;
   /** Overrides `silenceMs` for single phases. */
   readonly silenceMsIn?: Readonly<Partial<Record<Phase, number>>>;
-  /** It follows a silence, so it avoids the connections that were open before, even beyond the pool's limit. */
+  /**
+   * The request follows a timeout, so it avoids the connections that were already open, even if that exceeds the pool's
+   * limit.
+   */
   readonly fresh?: boolean | undefined;
   /** Called before the first byte is written. Until then, nobody can have seen the request. It disables resends. */
   readonly onSend?: () => void;
 }
 
-/** Marks a refusal by one of several instances behind an address. It has done nothing, and another may serve the request. */
+/**
+ * Marks a refusal by one of several instances behind an address. The request had no effect, and another instance may
+ * serve it.
+ */
 export const resendHeader = "skein-resend";
 /** Only a master of the database with this id may serve the request. Any other responds with 421 (M12). */
 export const databaseHeader = "skein-database";

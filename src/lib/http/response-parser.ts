@@ -7,7 +7,7 @@
 export interface ResponseHead {
   readonly status: number;
   readonly reason: string;
-  /** Names and values in turn, as they came. */
+  /** Alternating names and values, as received. */
   readonly fields: readonly string[];
   /** The names in lower case, one for each pair. */
   readonly names: readonly string[];
@@ -147,7 +147,10 @@ export class ResponseParser {
   }
 }
 
-/** A server of another protocol, or one that ends its lines wrongly, would otherwise be waited for. */
+/**
+ * Rejects a bad start of a head early. Otherwise the parser would wait forever for a server that speaks another
+ * protocol, or that uses the wrong line endings.
+ */
 function checkBeginning(held: Buffer): void {
   if (!"HTTP/1.".startsWith(held.toString("latin1", 0, 7))) throw noStatusLine();
   const feed = held.indexOf(0x0a);

@@ -169,12 +169,12 @@ export class S3Http {
     const response = await request(signed.url, {
       method,
       headers: Object.fromEntries(signed.headers),
-      // Each slice that leaves counts as progress, so a slow line causes no timeout.
+      // Each slice that is sent counts as progress, so a slow link causes no timeout.
       body: body?.length ? Readable.from(slicesOf(body)) : null,
       signal: signal ?? null,
       dispatcher: this.#dispatcher,
     });
-    // The body may fail before its reader begins, who then gets the error.
+    // The body may fail before it is read. The reader then gets the error.
     response.body.on("error", () => {});
     return response;
   }

@@ -101,7 +101,7 @@ export class S3Uploads {
  */
 class Memory {
   readonly #waiting: { readonly bytes: number; readonly lend: (buffer: Buffer) => void }[] = [];
-  /** The collector frees large buffers late, so those of parts are used again until all uploads rest. */
+  /** The garbage collector frees large buffers late, so the buffers of parts are reused until no upload is running. */
   #spare: Buffer[] = [];
   #lent = 0;
 
@@ -142,7 +142,7 @@ class Source implements Disposable {
     })();
   }
 
-  /** The last buffer is full only when the body has ended, because a body may check its hash there. */
+  /** Returns the last buffer only after the body has ended, because a body may verify its hash at its end. */
   async fill(buffer: Buffer, signal: AbortSignal | undefined): Promise<void> {
     for (let at = 0; at < buffer.length;) {
       if (!(await this.#hasMore(signal)))

@@ -1,7 +1,7 @@
 // A store of objects in a bucket that speaks S3. Import it dynamically, so that only `--store` loads its libraries.
 //
 // An unfinished multipart upload is listed as an empty object, and deleting its key aborts it. So the upload of a
-// leader that died goes the way of all other garbage.
+// leader that crashed is cleaned up like any other unreferenced object.
 
 import { createRequire } from "node:module";
 import { asError } from "../as-error.ts";
@@ -70,7 +70,7 @@ export class S3Store implements ObjectStore {
     const headers = span ? { range: `bytes=${span}` } : {};
     const response = await this.#http.send({ method: "GET", key, headers, signal });
     if (!response) return undefined;
-    // A range has no hash, so nobody would notice other bytes.
+    // A range cannot be verified by a hash, so a response with the wrong bytes would go unnoticed.
     const sent =
       response.headers["content-range"] ??
       `bytes 0-${Number(response.headers["content-length"]) - 1}/`;
@@ -99,12 +99,12 @@ export class S3Store implements ObjectStore {
     await mapLimited(keys, (key) => this.#http.delete({ key, signal }), deletesAtOnce);
   }
 
-  /** A listing that ended early in silence would make the leader strike out objects that exist. */
+  /** A truncated listing must fail. Otherwise the leader would record existing objects as missing. */
   async *#listed(what: keyof typeof listings, below: string, signal: AbortSignal | undefined) {
     const { query, root, item, next } = listings[what];
     const prefix = this.#prefix + below;
     for (let markers = {}; ;) {
-      // MinIO takes the prefix of uploads for a complete key, and lists all of them only without one.
+      // MinIO treats the prefix of uploads as a complete key, so it lists all uploads only if no prefix is given.
       const isWhole = what === "uploads" && this.#http.isMinio;
       const wanted = { ...query, ...(!isWhole && { prefix }), ...markers };
       const page = await this.#http.document({ method: "GET", query: wanted, signal }, root);

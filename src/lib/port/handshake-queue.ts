@@ -1,8 +1,9 @@
 // Keeps TLS handshakes from starving a port's open connections (I15).
 //
-// A client that hears nothing dials again. If a slow server began all those handshakes at once, its open connections would
-// stay silent for even longer, and the clients would give up before any handshake had ended. So handshakes get only a share
-// of each iteration of the event loop. One whose client has left while it waited is never begun.
+// A client that gets no response reconnects. If a slow server began all those handshakes at the same time, its open
+// connections would stall for even longer, and the clients would give up before any handshake had finished. So
+// handshakes get only a share of each iteration of the event loop. A queued handshake is skipped if its client has
+// disconnected.
 
 import type { Socket } from "node:net";
 import { nextTick } from "node:process";

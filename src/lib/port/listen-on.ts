@@ -44,7 +44,7 @@ function cannotListen(
   port: number,
   option: string,
 ) {
-  // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
+  // This is not a usage error: at boot the address may not be assigned yet, and a service manager should try again.
   if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
     return new PortRefused("conflict", `${host} is not one of this machine's addresses.`, {
       hint: `If other machines reach this one at that address, such as through NAT, use \`--listen --advertise ${host}\`.`,

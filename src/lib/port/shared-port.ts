@@ -28,13 +28,15 @@ export interface SharedPortOptions {
   readonly silentMs: number;
   /** For a gateway, whose routes are open to browsers and load balancers without TLS. */
   readonly isPlainForAll?: boolean;
-  /** Clients with a pin are cut off, because another key would tell them that this is another cluster. */
+  /**
+   * Clients with a pin are disconnected, because a different key would make them conclude that this is another cluster.
+   */
   readonly lacksPinnedKey?: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Probes find the connections of machines that have vanished. */
+/** TCP keepalive probes detect the connections of machines that have vanished. */
 const keepAlive = { keepAlive: true, keepAliveInitialDelay: 30_000 };
 /** The grace period for responses in progress when the port closes. */
 const closeMs = 2_000;
@@ -124,7 +126,8 @@ export class SharedPort {
     const from = socket.remoteAddress;
     if (from === undefined) return void socket.destroy(); // It was reset already.
     if (!this.#connections.add(socket)) {
-      // Anybody can ask for a probe and then stay. Closing idle connections lets this client's retry in.
+      // Anyone can send a health probe and then keep the connection open. Closing idle connections makes room for this
+      // client's retry.
       this.#options.http.closeIdleConnections();
       return void socket.destroy();
     }

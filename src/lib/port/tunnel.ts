@@ -1,7 +1,7 @@
 // A port on 127.0.0.1 whose connections are forwarded to the leader over TLS. It serves clients that can neither check a pin
 // nor find the leader, such as `curl` or `fetch` in a replica.
 //
-// - The tunnel only carries bytes. It has no token, so it opens nothing to other users of this machine.
+// - The tunnel only forwards bytes. It has no token, so it grants no access to other users of this machine.
 // - When another master leads, all connections are cut. Clients open new ones by themselves.
 // - A new connection waits for a master that answers, so a short failover fails no client.
 
@@ -62,7 +62,7 @@ export async function listenAsTunnel(server: Server, options: TunnelOptions): Pr
 }
 
 async function relay(near: Socket, { dialer, leader }: TunnelOptions): Promise<void> {
-  // TLS is forwarded unchanged, because a token with a pin travels in no other way.
+  // TLS is forwarded unchanged, because a client sends a token with a pin only over its own TLS connection.
   const by = (await beginsWithTls(near)) ? { dial: dialBare } : dialer;
   for (const endAt = performance.now() + waitMs; !near.destroyed && performance.now() < endAt;) {
     const { address, left } = leader;

@@ -1,5 +1,5 @@
-// Servers decline other offers to upgrade, such as the h2c of Java's client and of `curl --http2`. An `upgrade` listener
-// would otherwise take every such request away from the routes.
+// Lets servers ignore upgrade requests other than WebSocket, such as the h2c of Java's client and of `curl --http2`. An
+// `upgrade` listener would otherwise intercept every such request before it reached the routes.
 
 import type { IncomingMessage } from "node:http";
 

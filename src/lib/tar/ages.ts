@@ -1,4 +1,4 @@
-// Turns the times of files into ages, which keep only their order, and gives the order back to copies.
+// Converts the modification times of files into ages, which keep only their order, and restores that order on copies.
 //
 // Tools such as make ask only which of two files is newer. Copies are dated back from the present, and never
 // with a fixed date: web servers and caches would take a changed file of equal size and date for the old one.
@@ -6,7 +6,7 @@
 import { lutimesSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** The different times, the newest first. */
+/** The distinct times, newest first. */
 export function timeline(times: Iterable<number>): number[] {
   return [...new Set(times)].sort((a, b) => b - a);
 }
@@ -25,7 +25,10 @@ export function ageOn(line: readonly number[], time: number): number {
   return 2 * newer + (line[newer] === time ? 1 : 0);
 }
 
-/** Translates an age on one timeline to a longer one, on which the times of the first have `ages`. */
+/**
+ * Translates an age on one timeline to a longer timeline. `ages` are the ages of the first timeline's times on the
+ * longer one.
+ */
 export function ageAmong(ages: readonly number[], age: number): number {
   const next = ages[Math.floor(age / 2)];
   if (next === undefined) return (ages.at(-1) ?? 0) + 1;
@@ -37,7 +40,7 @@ export type MtimeOfAge = (age: number) => number;
 
 /** Some tools compare only whole seconds, so that is the usual step. */
 export function backFromNow(stepSeconds = 1): MtimeOfAge {
-  // The clock of files is up to a tick behind, and a file that is written next must be newer.
+  // The clock for file timestamps lags by up to one tick, and a file that is written next must be newer.
   const now = Date.now() / 1_000 - 0.02;
   return (age) => now - age * stepSeconds;
 }

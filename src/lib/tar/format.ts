@@ -65,7 +65,7 @@ const octalSizeMax = 8 ** 11 - 1;
 const newestSeconds = 946_684_800;
 
 /**
- * The part of a mode that travels. The right of others to write depends on a machine's umask, and a setuid
+ * The permission bits that an archive preserves. Write permission for others depends on a machine's umask, and a setuid
  * bit must not come from another machine. The owner can always read a file, and change a folder.
  */
 export function keptMode(mode: number, isFolder = false): number {
@@ -128,8 +128,8 @@ export function paddingOf(size: number): number {
 }
 
 /**
- * Whether the link at `path` stays inside the folder, whatever other such links it passes. Its target may go
- * up only at the start, because in `a/..` the part `a` could be a link to the top.
+ * Whether the link at `path` stays inside the folder, whichever other such links it traverses. Its target may contain
+ * `..` only at the start, because in `a/..` the part `a` could be a link to the top folder.
  */
 export function staysInside(path: string, target: string): boolean {
   if (target === "" || target.startsWith("/") || !isLocalName(target)) return false;

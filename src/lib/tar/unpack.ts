@@ -1,7 +1,7 @@
 // Unpacks a tar archive below one folder. The archive is not trusted.
 //
-// - Nothing is overwritten, and every folder on an entry's path was made here. So no write passes a link,
-//   even on a file system that takes two spellings for one name.
+// - Nothing is overwritten, and every folder on an entry's path was created here. So no write follows a link,
+//   even on a file system that treats two spellings as the same name.
 // - A symbolic link must stay inside the folder. Hard links and devices are refused.
 
 import { close, open, writeFile } from "node:fs";
