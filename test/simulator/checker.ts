@@ -97,6 +97,7 @@ export class Checker {
       backTo(this.#lastAttempt),
       backTo(this.#sent),
       backTo(this.#failures),
+      this.history.copy(),
     ];
     return () => {
       this.shadow = decodeState(state);
@@ -108,6 +109,8 @@ export class Checker {
       this.refusedKeys.clear();
       for (const key of refused) this.refusedKeys.add(key);
       for (const restore of back) restore();
+      // An attempt that the copy knows has begun all the same if it did so after the copy was made.
+      for (const key of this.#begun.keys()) if (!this.#dispatched.has(key)) this.#begun.delete(key);
       this.#isRewound = true;
       this.#placement.rewind();
     };
@@ -467,15 +470,20 @@ export class Checker {
 
   /** A replica has no input. */
   began(worker: string, job: JobDescriptor, given: SlotAttempt, input?: SimInput): void {
-    if (exempt("lost work", this.#isRewound)) return;
     const key = `${job.number}/${given.task}#${given.attempt}`;
+    const sent = this.#dispatched.get(key);
+    if (exempt("lost work", this.#isRewound)) {
+      // The oracle of stalls still asks what has begun. An erased attempt must not pass for the one that has its numbers now.
+      const isKnown = sent?.worker === worker && this.jobs.get(job.number)?.id === job.id;
+      if (isKnown) this.#begun.set(key, worker);
+      return;
+    }
     const before = this.#begun.get(key);
     this.#check(
       before === undefined,
       `one start: ${key} starts on ${worker}, started on ${before}`,
     );
     this.#begun.set(key, worker);
-    const sent = this.#dispatched.get(key);
     this.#check(
       sent?.worker === worker,
       `assignment: ${key} starts on ${worker}, sent to ${sent?.worker}`,

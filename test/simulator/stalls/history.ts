@@ -2,6 +2,7 @@
 
 import type { Effect } from "../../../src/core/effect.ts";
 import { countEnds, storedBit } from "../../../src/protocol/outcome-block.ts";
+import { backTo } from "../replicas.ts";
 
 /** All times are cluster times. */
 export class WorkHistory {
@@ -12,6 +13,16 @@ export class WorkHistory {
   /** Rises with every start, end and election. */
   changes = 0;
   longestRunMs = 0;
+
+  /** Returns a function that goes back to this moment. After a restore, job numbers and cluster times are used again. */
+  copy(): () => void {
+    const { longestRunMs } = this;
+    const back = [backTo(this.assignedAt), backTo(this.succeededAt)];
+    return () => {
+      this.longestRunMs = longestRunMs;
+      for (const restore of back) restore();
+    };
+  }
 
   note(effect: Effect, time: number): void {
     if (["start", "attempt", "outcomes", "elected", "jobCreated"].includes(effect.kind))
