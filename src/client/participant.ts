@@ -1,5 +1,5 @@
-// A participant is one of the clients whose submits and waits are multiplexed. A program has one, and a slot has
-// one per attempt. Any of them can carry a request for all, in which the others present their own task tokens.
+// A participant is one of the clients whose submits and waits are multiplexed. A program has one, and a slot has one per
+// attempt. Any participant can send a request on behalf of all, and that request includes the others' task tokens.
 
 import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { onAbort } from "./wait.ts";

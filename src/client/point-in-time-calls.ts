@@ -22,9 +22,9 @@ export interface PointInTimeQuestion {
   readonly onAsOf: ((asOf: AsOf) => void) | undefined;
 }
 
-/** The errors of one master, with the one that tells the user most first. */
+/** The errors that are specific to one master, most informative first. */
 const ofOneMaster: readonly ErrorCode[] = ["too_large", "history_gone"];
-/** The master needs this much longer than its point-in-time process to say that the time is up. */
+/** The extra time that a master needs to report that its point-in-time process has timed out. */
 const marginMs = 15_000;
 const silenceMs = pastLimits.pastTurnMs + pastLimits.pastAnswerMs + marginMs;
 
@@ -78,7 +78,7 @@ function pointInTimeUnsupported(name: RouteName): SkeinError {
 function textOf(at: At): string {
   const isTime = at instanceof Date && !Number.isNaN(at.getTime());
   const text = isTime ? at.toISOString() : String(at);
-  // A number could mean ms since 1970 as well as a batch.
+  // A number is ambiguous: it could be a Unix time in ms or a batch index.
   if ((isTime || typeof at === "string") && parseWhen(text) !== undefined) return text;
   throw new SkeinError(
     "bad_request",
@@ -89,7 +89,7 @@ function textOf(at: At): string {
   );
 }
 
-/** Asks one master after the other, until one answers or each that can be reached has refused. */
+/** Tries each master in turn, until one returns a result or all reachable masters have refused. */
 async function askAnyMaster<T>(
   caller: Caller,
   request: CallRequest,

@@ -39,7 +39,10 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
   return `${dryRun ? "Would " : ""}${text}.`;
 }
 
-/** A warning never concerns a repeated effect, which is refused. It names an error or a missing result that the retry inherits. */
+/**
+ * Whether a job was retried with a warning. A warning names an error or a missing result that the retry inherits. It is
+ * never about a repeated side effect, because such a retry is refused.
+ */
 export function isInDoubt({ ok, undone, warnings = [] }: BulkItem): boolean {
   return ok && !undone && warnings.length > 0;
 }

@@ -1,12 +1,12 @@
-// What every caller does about a request that gets no response, on any transport (I15).
+// Handles a request that gets no response, for every caller and on any transport (I15).
 //
 // A slow master, a connection that a router has forgotten, and a machine that is off all look the same. So silence
 // never ends the first try. Duplicates race against it: one to the same address on a new connection, and one to the
 // other addresses in turn. The first outcome that needs no retry wins, and all other requests are aborted.
 //
-// A silent duplicate is replaced, and its successor gets twice the time. That also serves `fetch`, which cannot be
-// asked for a new connection, but opens one in the place of an aborted one. Node's transport keeps waiting on the same
-// new connection instead. All calls of a process share one budget of duplicates per address (duplicate-budget.ts).
+// A silent duplicate is replaced, and its successor gets twice the time. That also works with `fetch`, which cannot be
+// asked for a new connection, but opens one to replace an aborted one. Node's transport keeps waiting on the same new
+// connection instead. All calls of a process share one budget of duplicates per address (duplicate-budget.ts).
 //
 // This serves every route of the client, and so is not part of the channel, which resends only what has failed. Over
 // HTTP each try has its own timer, because workerd drops a timer when the request that started it ends.
@@ -50,7 +50,10 @@ const doublingsMax = 5;
 const pauseMsMin = 20;
 const pauseMsMax = 2_000;
 
-/** Creating a signal costs more than sending on a link. Unlike `fetch`, a link leaves no listener on one. */
+/**
+ * A controller for reuse, because creating one costs more than sending on a link. Unlike `fetch`, a link leaves no
+ * listener on it.
+ */
 let spare: AbortController | undefined;
 
 /** One try of a request, with its duplicates. */
@@ -112,7 +115,7 @@ export class Race<T extends Outcome> implements Alarm {
   async #repeat(isElsewhere: boolean, over: AbortSignal): Promise<void> {
     const { origin, origins, order, quietMs } = this.#plan;
     const began = performance.now();
-    // Another master that responds promptly spares this one the duplicate.
+    // Wait briefly first. If another master responds promptly, the original master gets no duplicate.
     if (!isElsewhere) await pause(pauseMsMin, over);
     let last: SkeinError | undefined;
     for (let turn = 0, silences = 0; ; turn++) {
@@ -136,7 +139,10 @@ export class Race<T extends Outcome> implements Alarm {
     }
   }
 
-  /** It has outlasted all idle connections, so its duplicate uses the pool, whose size limits it. */
+  /**
+   * A long poll outlasts all idle connections, so its duplicate uses the pool, and is limited by its size instead of the
+   * budget.
+   */
   get #isLongPoll(): boolean {
     return this.#plan.expectedMs >= idleMs;
   }

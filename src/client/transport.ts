@@ -29,7 +29,7 @@ export interface TransportRequest {
   readonly alarm?: Alarm | undefined;
 }
 
-/** Lets a transport that has one timer for all its requests spare the caller a timer for each. */
+/** Lets a transport use one timer for all its requests, so that the caller needs no timer per request. */
 export interface Alarm {
   readonly ms: number;
   /** The `callTimeout` of the call, if it has one. */

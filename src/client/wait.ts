@@ -55,12 +55,12 @@ export interface TimeLimit {
 const tickMs = 500;
 /** A tick that is this late shows that the event loop was blocked. */
 const lateMs = 100;
-/** A loop that is always blocked must not make a call endless. */
+/** Bounds the repeated ticks, so that a call still times out if the event loop is always blocked. */
 const repeatsMax = 20;
 
 /**
- * Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. The time passes
- * in ticks, and a late one is repeated: a process that was blocked could neither send nor read the response.
+ * Calls `end` when the time is up or the signal aborts. Call the returned function to cancel that. Time is counted in
+ * ticks, and a late tick is repeated, because a blocked process could neither send the request nor read the response.
  */
 export function atLimit({ ms, signal, isPaused }: TimeLimit, end: () => void): () => void {
   let timer: ReturnType<typeof setTimeout>;

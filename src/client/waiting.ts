@@ -1,4 +1,4 @@
-// Tells the masters that an attempt waits for a job, so that the attempt lends its cpu and memory (F5).
+// Notifies the masters that an attempt waits for a job, so that the attempt lends its cpu and memory (F5).
 //
 // Every request that waits has `wait` or `follow=1` in its query, or reads a task's stream. So this one check covers
 // the SDK, the command line and the plain client. A submit with `wait` needs no announcement, because it implies one.

@@ -55,11 +55,11 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 
 /** How many of the job's attempts could become active at once, if they were assigned now. */
 export function roomNow(worker: Worker, job: Job, most: number): number {
-  // Replicas have a wait queue of their own on the worker, and it goes first.
+  // Replicas have their own wait queue on the worker, which is served first.
   if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
-  // Nothing waits for a permit that is free.
+  // On a hosted worker, no attempt is queued for a permit that is free.
   if (worker.hosted) return fitCount(worker, job, most);
-  // An open permit takes nothing from what waits ahead, so the worker lets its attempt pass.
+  // An open permit in a shared slot takes nothing from the attempts sent ahead, so its attempt may overtake them.
   return Math.min(most, openPermits(worker, job));
 }
 

@@ -1,6 +1,6 @@
-// Records who asked for a change, in the same batch as the change (D8). A request that is refused or changes
-// nothing leaves no entry, so a repeated request leaves one. Submits and tokens need no `asked`, because their
-// own entries say who made them.
+// Records who requested a change, in the same batch as the change (D8). A request that is refused or changes nothing is
+// not recorded, so a repeated request is recorded only once. Submits and tokens need no `asked` entry, because their own
+// entries name the actor.
 
 import type { Effect } from "./effect.ts";
 import type { Asked } from "./entry.ts";
@@ -58,7 +58,7 @@ export function audited<R extends Audited, A>(
   return answer;
 }
 
-/** With only the cluster's own token there is nobody to tell apart. */
+/** A cluster that has only its own token keeps no audit, because all requests have the same actor. */
 export function keepsAudit(state: State): boolean {
   return state.pin !== null || state.tokens.size > 0;
 }
@@ -97,7 +97,7 @@ function actionOf(
   return job.spec.by === request.actor?.name ? undefined : { what: "closeJob", on: job.id };
 }
 
-/** Queues and drains get an entry even if they stay the same, so their settings are compared instead. */
+/** Queue and drain requests emit an entry even if nothing changes, so a change is detected by comparing the settings. */
 function settingsOf(state: State, request: Audited): string | null {
   if (request.kind === "setQueue") {
     const queue = state.queues.get(request.name);

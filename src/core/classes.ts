@@ -1,8 +1,9 @@
 // Groups ready tasks into classes of equal needs, queue, priority, and depth (S2). A class lists the jobs that have
 // ready tasks, oldest first. The tasks themselves are found in each job's state column.
 //
-// Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
-// parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
+// Placement tries only the first jobs of a class, because the others would fit no better. That is not true of parents
+// that have reached a worker's limit on sleeping tasks (F8). So they are moved to a separate class, which exists while
+// any of them is ready.
 //
 // Nor is it true of jobs that may not use an older version (U11), of trials (Q32), or of retries that avoid
 // workers (S16). Those are split off into one class per restriction. Its key extends their `parentKey`, so they never
@@ -115,7 +116,7 @@ export function shapeFor(spec: JobSettings, restrictions: readonly object[] = []
   return JSON.stringify([...needsOf(spec), ...restrictions]);
 }
 
-/** Whether anything in the job's past may limit its workers. */
+/** Whether anything in the job's history may restrict its workers. */
 function isRestricted({ versionRank, hasOnce, retries, suspects, parking }: Job): boolean {
   return (versionRank ?? hasOnce ?? retries ?? suspects ?? parking) !== undefined;
 }
@@ -123,7 +124,7 @@ function isRestricted({ versionRank, hasOnce, retries, suspects, parking }: Job)
 const splitMark = "\n+";
 const versionMark = `${splitMark}version `;
 
-/** No worker is excluded for `once`, but snapshots store the keys of classes. Gangs are never split. */
+/** `once` excludes no worker, but stays in the key because snapshots store class keys. Gangs are never split. */
 function onceKey({ hasOnce, gang }: Job): string {
   return hasOnce && !gang ? `${splitMark}once` : "";
 }
@@ -212,7 +213,7 @@ export function regroup(state: State, job: Job): void {
   changeClass(state, job, ready, ready);
 }
 
-/** The same for tasks that were assigned. With tenants, the job's other tasks then wait for their own turn. */
+/** Like `readyChanged`, for tasks that were assigned. With tenants, the job's other tasks then wait for their own turn. */
 export function readyAssigned(state: State, job: Job, count: number, now: number): void {
   if (job.ticket > 0) noteServed(state, job, count);
   readyChanged(state, job, -count, now);
@@ -266,7 +267,7 @@ export function setApart(state: State, key: string): void {
   if (!state.classes.has(key) && mayHaveReady(state, key)) moveApart(state, key);
 }
 
-/** Spares the search of a class whose backlog belongs to other tasks. */
+/** A cheap check that avoids scanning a class whose backlog belongs to other tasks. */
 function mayHaveReady({ kinds, jobs, underway }: State, key: string): boolean {
   if (jobs.packedCount === 0) return true;
   // A job whose memory was raised has keys of its own, and one that runs may have ready tasks too.
@@ -278,7 +279,7 @@ function mayHaveReady({ kinds, jobs, underway }: State, key: string): boolean {
   });
 }
 
-/** The same while a snapshot is loaded, when only some of them may be in that class. */
+/** Like `setApart`, for use while a snapshot is loaded, when only some of the jobs may be in that class. */
 export function moveApart(state: State, key: string): void {
   const common = state.classes.get(key.slice(0, key.indexOf("\n")));
   if (!common || state.classes.get(key)?.splitFrom) return;

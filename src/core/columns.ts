@@ -86,7 +86,7 @@ export function createColumns(shared = false): Columns {
   };
 }
 
-// A small job that only waits needs no columns of its own. It has one of these three.
+// A small job that is only waiting needs no columns of its own. It shares one of these three.
 const noTasks = createColumns(true);
 const oneWaiting = sharedColumns(taskState.waiting);
 const oneReady = sharedColumns(taskState.ready);

@@ -147,7 +147,10 @@ function addHash(sums: State["sums"], hash: readonly [number, number], sign: 1 |
   sums.jobsB = (sums.jobsB + sign * hash[1]) | 0;
 }
 
-/** A small job has the same facts as in `describeJob`, but mixing its numbers is ten times faster than a text. */
+/**
+ * Hashes the same fields of a small job as `describeJob`, but as numbers, which is ten times faster than building a
+ * string.
+ */
 function hashJob(job: Job): readonly [number, number] {
   const { tasks } = job;
   const isRare =
@@ -181,7 +184,7 @@ function hashJob(job: Job): readonly [number, number] {
   return job.ticket > 0 ? withTicket(a, b, job.ticket) : [a, b];
 }
 
-/** The ticket is mixed in last, so that the hash of a packed job can follow its first ticket. */
+/** The ticket is mixed in last, so that a packed job's hash can be updated when it gets its first ticket. */
 export function withTicket(a: number, b: number, ticket: number): readonly [number, number] {
   const mixed = Math.imul(a ^ (a >>> 15) ^ ticket, 0x2c1b3c6d);
   return [mixed, Math.imul(b ^ (b >>> 13) ^ mixed, 0x85ebca6b)];

@@ -15,7 +15,7 @@ export type Effect =
   | { readonly kind: "resigned"; readonly from: string; readonly to: string | null }
   /** The list of masters has changed. */
   | { readonly kind: "masters" }
-  /** These tokens open nothing anymore, so every master cuts their sessions and streams. */
+  /** These tokens are no longer valid, so every master closes their sessions and streams. */
   | { readonly kind: "tokensEnded"; readonly hashes: readonly string[] }
   /** The cluster has this key from now on. */
   | { readonly kind: "keyed"; readonly pin: string }

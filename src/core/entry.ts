@@ -277,7 +277,7 @@ export interface AttemptFailed {
   /** Version 3. */
   readonly facts?: AttemptFacts;
 }
-/** No attempt with this concurrency key starts before the cluster time `until`. The job `by` was told so. */
+/** No attempt with this concurrency key starts before the cluster time `until`. The job `by` was told to retry later. */
 export interface KeyPaused {
   readonly kind: "keyPaused";
   readonly v: 1;
@@ -420,12 +420,12 @@ export interface TokenMade {
   /** The SHA-256 of the token's secret, in hex. */
   readonly hash: string;
   readonly name: string;
-  /** With `master` and no `invitation`, the record opens nothing. It only recognizes a repeated join. */
+  /** With `master` and no `invitation`, the record grants no access. It only serves to recognize a repeated join. */
   readonly role: TokenRole;
   readonly invitation: InvitationTerms | null;
   /** The wall-clock time at which it expires, or 0 for never. */
   readonly untilWall: number;
-  /** The machine that joined, in its own words. Empty if the token did not come from a join. */
+  /** The machine that joined, as it described itself. Empty if the token did not come from a join. */
   readonly on: string;
   /** Who made the token, or the invitation that it came from. */
   readonly by: string;
@@ -544,7 +544,7 @@ export interface ServiceSet {
   /** The key of the request, and the number that a repeat of it is answered with. */
   readonly request: { readonly key: RequestKey; readonly answer: number } | null;
 }
-/** With `waiting` a free task becomes a replica, and with `free` one that does not run stops being one. */
+/** `waiting` turns a free task into a replica. `free` turns a replica that is not running back into a free task. */
 export interface ReplicaChanged {
   readonly kind: "replicaChanged";
   readonly v: 1;

@@ -34,7 +34,7 @@ export interface Growth {
   readonly offHeap: number;
 }
 
-// These are measured, which footprint.test.ts repeats.
+// These sizes are measured, and footprint.test.ts checks them.
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
 const bytesPerMapEntry = 300;

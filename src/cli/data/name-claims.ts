@@ -33,7 +33,10 @@ export class NameClaims {
     }
   }
 
-  /** What a path and its parents must be. Undefined if one of them is something else. */
+  /**
+   * Returns the content that a path and each of its parents must have, or undefined if one is already claimed for
+   * another.
+   */
   #needs(name: string, content: string): [path: string, is: string][] | undefined {
     const composed = this.#ignoresForm ? name.normalize() : name;
     const key = this.#ignoresCase ? composed.toLowerCase() : composed;

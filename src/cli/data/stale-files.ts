@@ -53,7 +53,7 @@ export function staleFiles(
   const isShared = join(cwd, sep).startsWith(join(root, sep));
   const shapes = new Set([...own].map(shapeOf));
   const saved = withParents(isShared ? [] : earlier, root);
-  // Numbers also reveal the outputs that another user or an earlier release has saved.
+  // Names that differ only in their numbers also reveal outputs that another user or an earlier release has saved.
   const isStale = (path: string) => saved.has(path) || shapes.has(shapeOf(path));
   const names = (paths: readonly string[]) => paths.map((path) => relative(root, path)).sort();
   return {

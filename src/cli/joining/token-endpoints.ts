@@ -55,7 +55,7 @@ export function tokenEndpoints(
   return { urls: listening, isPinned: true, note: role === "app" || shared ? note : undefined };
 }
 
-/** A token without a pin may have come through a proxy, where one with a pin would fail. */
+/** Returns nothing for a token without a pin. It may have connected through a proxy, where a pinned token would fail. */
 function stableNames(dialled: Dialled): string[] {
   const parts = parseToken(dialled.token);
   return parts && parts.pin === undefined

@@ -41,7 +41,8 @@ const pollMs = 200;
 const stderr = 2;
 
 export function reasonToExit({ unusedMs, owner, terminated }: Situation): string | undefined {
-  // systemd signals the application and its master together, and a hosted worker has no disk for its outcomes.
+  // systemd signals the application and its master together. The master waits for hosted workers, which have no disk on
+  // which to keep their outcomes.
   if (terminated && (!terminated.hasHosted || terminated.sinceMs >= limits.launchedLeaveMs)) {
     return "it received SIGTERM";
   }

@@ -1,9 +1,10 @@
-// Makes a producer that has its own connection, such as `worker.jobs`, behave like `ctx.skein` during an attempt:
-// its calls wait out an outage or a lack of room, and its changes delay the attempt's success (Y5). The requests stay
-// its own, so its token and its cluster do not change, and its jobs are not children.
+// Makes a producer that has its own connection, such as `worker.jobs`, behave like `ctx.skein` during an attempt: its
+// calls wait out an outage or a lack of room, and the attempt does not succeed until its changes are made (Y5). The
+// producer still sends the requests itself, so its token and its cluster do not change, and its jobs are not children.
 //
-// A call may only have inherited the attempt's context, from a timer or a rate limiter. So the end of the attempt
-// does not end the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's bundle.
+// A call may have inherited the attempt's async context by accident, from a timer or a rate limiter. So the end of the
+// attempt does not abort the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's
+// bundle.
 
 import type { StreamEnd } from "../../values/stream-items.ts";
 import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
@@ -32,7 +33,7 @@ type FindAttempt = () => CallingAttempt | undefined;
 /** A read tries this many masters before it backs off. */
 const quickTries = 3;
 
-/** Returns a function that withdraws the offer. */
+/** Subscribes `find` to the producers' connection requests. Returns a function that unsubscribes. */
 export function offerAttempts(find: FindAttempt): () => void {
   const adapt = (request: ConnectionRequest & { isAdapted?: true }) => {
     // A process may have several hosted workers.

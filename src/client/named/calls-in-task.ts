@@ -22,7 +22,7 @@ export interface SenderFields {
   readonly mixesTenants?: boolean | undefined;
 }
 
-/** A `tenant` of null opts out of inheritance, and any other makes it pointless. @throws SkeinError `invalid` */
+/** A `tenant` of null opts out of inheritance, and an explicit tenant overrides it. @throws SkeinError `invalid` */
 export function senderFields(
   { tenant }: { readonly tenant?: unknown } = {},
   fields = callingTask()?.sender,
@@ -55,7 +55,7 @@ export function callsInTask(calls: NamedCalls): NamedCalls {
   return callingTask()?.once(calls) ?? calls;
 }
 
-/** A process may have several hosted workers, so `find` can decline. Returns a function that withdraws the offer. */
+/** A process may have several hosted workers, so `find` may return undefined. Returns a function that unsubscribes. */
 export function offerCalls(find: () => CallingTask | undefined): () => void {
   const offer = (request: TaskRequest) => void (request.task ??= find());
   taskChannel?.subscribe(offer);

@@ -1,9 +1,9 @@
-// Keeps a caller's messages open until each has a response, and resends them in order after a reconnect or a failover
-// (I13). It lies above the choice of the master, so it works alike over links, HTTP and `fetch`, which all send once.
+// Tracks a caller's messages until each has a response, and resends them in order after a reconnect or a failover (I13).
+// This layer is above the choice of a master, so it works the same over links, HTTP and `fetch`, none of which retries.
 //
-// - A message follows the one before it without waiting only if a link has numbered that one. The leader then rejects
+// - A message is pipelined behind the previous one only if a link has numbered that one. The leader then rejects
 //   it if it has rejected the earlier one. Over HTTP, one message is in flight at a time.
-// - A message that has failed keeps its position. It is resent when all before it have ended, and no new one follows it.
+// - A failed message keeps its position. It is resent when all earlier ones have ended, and blocks new messages.
 
 import type { RequestOrder } from "../transport.ts";
 import { pause } from "../wait.ts";

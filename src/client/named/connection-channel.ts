@@ -6,8 +6,8 @@ import type { Send } from "./tries.ts";
 
 /** The slot and the producer may be of different versions, so only add optional members to `Connection` and `Limit`. */
 export interface ConnectionRequest {
-  /** A subscriber replaces it. */
-  /** Other versions read and write this name. */
+  /** A subscriber replaces this connection. */
+  /** The field must keep this name, because other versions of Skein read and write it. */
   line: Connection;
 }
 

@@ -2,7 +2,7 @@
 //
 // - Jobs reach the leader in the order of their calls, unless it asks for one to be resent. The jobs that arrive while
 //   the channel has no room form the next batch.
-// - A call that has waited for the response to an earlier request still gets its whole time for its own.
+// - The time that a call spends waiting behind an earlier request does not count toward its timeout.
 // - Every job has an id, and with `reuseId` also the key of its call, so resending it is safe.
 // - A job that may exist is resent with the idempotency key of its first request, by which the leader recognizes it
 //   (K16). So it shares a batch only with jobs of that request.
@@ -49,17 +49,17 @@ interface Member {
   last?: SkeinError;
   /** When the last response before its first try arrived. */
   turnAt?: number;
-  /** The most jobs of a request that begins with this one. */
+  /** The maximum number of jobs in a request that begins with this job. */
   most: number;
   /** The timer that queues it again after a rejection. */
   timer?: ReturnType<typeof setTimeout>;
 }
 
 interface Batch {
-  /** Those that have no response yet. */
+  /** The members that have no response yet. */
   members: readonly Member[];
   readonly stop: AbortController;
-  /** The members and the idempotency key of its last request. That has all members, unless the batch was halved. */
+  /** The members and the idempotency key of its last request, which includes all members unless the batch was halved. */
   part: readonly Member[];
   key: string;
   /** The members in the body of that request, and in those of its duplicates. */
@@ -92,7 +92,7 @@ export class EnqueueSender {
   #endedAt = -Infinity;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
-  /** The controller of a batch that has ended serves the next, because a new one is costly. */
+  /** The AbortController of a finished batch, which the next batch reuses because creating one is costly. */
   #spare: AbortController | undefined;
 
   #keyPrefix: string | undefined;
@@ -167,13 +167,17 @@ export class EnqueueSender {
     return this.#queue.size > 0 && this.#channel.hasRoom;
   }
 
-  /** Returns the first members that can share a request. Those that have no time for another refusal get their last. */
+  /**
+   * Returns the first members that can share a request. A refused member that has no time left for a resend fails with
+   * its last refusal.
+   */
   #takeRequest(members: Iterable<Member>): Member[] {
     const batch: Member[] = [];
     let bytes = envelopeBytes;
     for (const one of members) {
       const refusal = this.#refusalOf(one);
-      // A later call must get its try. Otherwise nothing would ever show that the leader has recovered.
+      // A call that began after the last response must be tried. Otherwise nothing would detect that the leader has
+      // recovered.
       const tookMs = one.began < this.#endedAt ? this.#tookMs : 0;
       if (refusal && resendableMs(one.limit, startOf(one), tookMs) < 0) settle(one, refusal);
       if (!one.done) {
@@ -269,9 +273,9 @@ export class EnqueueSender {
 
   /** Notes that a request has failed as a whole, and returns the pause before the next. */
   #failed(members: readonly Member[], error: unknown, hasFollowed: boolean): number {
-    // It may have failed only because of the request before it, so its next try decides.
+    // A pipelined request may have failed only because the previous one did, so wait for the result of its next try.
     if (hasFollowed) noteRefusal(members, error);
-    // The newest call decides, so that none gives up before its time.
+    // Use the limit of the newest call, so that no call gives up before its timeout.
     else if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
       for (const one of members) noteFailure(one, error);
@@ -288,7 +292,10 @@ export class EnqueueSender {
     return 0;
   }
 
-  /** Returns why a job is known not to exist. One that has not been sent shares the refusal that it waits behind. */
+  /**
+   * Returns the refusal that proves that the job was not created. An unsent job inherits the refusal of the request ahead
+   * of it.
+   */
   #refusalOf({ unanswered, last = this.#last }: Member): SkeinError | undefined {
     return unanswered === 0 && isOutOfCapacity(last) ? last : undefined;
   }
@@ -373,7 +380,7 @@ function noteFailure(member: Member, error: SkeinError): void {
   member.refusals++;
 }
 
-/** When the time of its call began. */
+/** The time from which its call's timeout counts. */
 function startOf({ began, turnAt = began }: Member): number {
   return Math.max(began, turnAt);
 }
@@ -388,7 +395,7 @@ function leastPauseMs(member: Member, tookMs = 0): number {
 /** The pause after a request has failed as a whole. */
 function batchPauseMs(members: readonly Member[], error: SkeinError): number {
   const draw = () => backoffMs(error, (members.at(-1)?.tries ?? 1) - 1);
-  // A new leader is awaited more eagerly if several calls wait for it.
+  // If several calls are waiting for a new leader, retry sooner.
   if (failsOver(error.code)) return Math.min(...members.slice(0, failoverDrawsMax).map(draw));
   if (!isOutOfCapacity(error)) return draw();
   const jitterMs = retryDelayMs(0);

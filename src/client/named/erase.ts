@@ -64,7 +64,7 @@ export async function eraseTenant(
   const tenant = String(given);
   const subject = `tenant ${JSON.stringify(tenant)}`;
   const body = JSON.stringify({ tenant, app, undos, dryRun });
-  // With one key, a late repeat cannot erase the jobs that the tenant has got since.
+  // All tries share one key, so that a late duplicate cannot erase jobs that the tenant has created since.
   const request = { method: "POST", body, key: newKey() };
   const end =
     performance.now() + (timeout === undefined ? Infinity : parseDuration(timeout, "timeout"));

@@ -57,7 +57,7 @@ export function refusedOn({ refusal }: Connection): Promise<never> | undefined {
 
 /** Proxies commonly end a request that is silent for 30 s or more. */
 const pollMs = 20_000;
-/** A standby that lags would call a job missing that has just been enqueued. */
+/** A lagging standby would report a job that has just been enqueued as missing. */
 const strong = "?strong=true";
 
 export function waitBy(
@@ -94,7 +94,7 @@ export function namedJob<Output>(
   const view = (limit: Limit) => read<JobView>({ method: "GET", path: path + strong }, limit);
   const remove = async (options?: NamedCallOptions) => {
     const [limit, begin] = [limitOf(options), performance.now()];
-    // A request that comes late then spares a newer job with this id.
+    // Delete by job id, so that a delayed request cannot delete a newer job with the same caller's id.
     const job = await view(limit).catch(unlessMissing);
     if (!job) return false;
     const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };

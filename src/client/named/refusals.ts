@@ -1,4 +1,4 @@
-// When a call is resent after it was refused for lack of capacity (I23).
+// Decides when a call is resent after it was refused for lack of capacity (I23).
 //
 // A refused request costs a leader more than an accepted one, so it is sent at most three times in 10 s. A call that
 // ends with a request in flight has an unknown outcome, so none is resent just before its end.
@@ -9,13 +9,16 @@ import type { Limit } from "./tries.ts";
 
 const repeatedPauseMs = 5_000;
 const feedingPauseMs = 100;
-/** A call that has no time for its pauses gets two tries more, each after this share of its time. */
+/** If a call's timeout is too short for the usual pauses, it gets two more tries, each after this share of the timeout. */
 const shortPauseShare = 0.4;
-/** No resend begins in this share of a call's time, up to `reserveMsMax`. */
+/** No resend starts in this final share of a call's timeout, up to `reserveMsMax`. */
 const reserveShare = 0.1;
 const reserveMsMax = 3_000;
 
-/** A leader or a router that is out of capacity has changed nothing. After any other failure, the request may have. */
+/**
+ * A request that a leader or a router refused for lack of capacity has had no effect. After any other failure, it may
+ * have.
+ */
 export function isOutOfCapacity(error: unknown): boolean {
   return error instanceof SkeinError && [429, 507].includes(error.kind.status);
 }
@@ -44,6 +47,6 @@ export function refusedPauseMs(
   const ms = refusals > 1 ? Math.max(askedMs, repeatedPauseMs) : askedMs;
   if (refusals > 2 || ms < resendableMs(limit, began)) return ms;
   const shortMs = Math.min(ms, shortPauseShare * limit.ms);
-  // A queue may have room at any moment, whereas a cluster that is overloaded needs the time that it has asked for.
+  // A full queue may have room again at any time, whereas an overloaded cluster needs the entire delay that it asked for.
   return code === "queue_full" ? shortMs : Math.max(askedMs, shortMs);
 }

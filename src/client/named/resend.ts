@@ -36,7 +36,7 @@ export async function resend<T>(
     last = error;
     tookMs = request.waitMs ? 0 : performance.now() - sentAt;
     if (request.waitMs) {
-      // A leader may die at the end of a long wait, so the time to find the next begins only now.
+      // A leader may die at the end of a long poll, so the timeout for finding the next leader starts only now.
       forget();
       forget = atLimit(limit, stop);
       began = performance.now();

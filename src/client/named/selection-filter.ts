@@ -26,7 +26,7 @@ export type Selection = Omit<JobSelection, Optional> & {
 export function filterOf(selection: Selection, states = allStates, usual?: "failed"): string {
   const { tenant, labels, task, state = usual, queue, olderThan } = selection;
   checkNames("", selection, fields);
-  // A retry stands for its original, which would otherwise remain failed whatever became of the work.
+  // A retry replaces its original, which would otherwise count as failed regardless of the retry's outcome.
   const terms = ["retried:false"];
   if (queue !== undefined) terms.unshift(isTerm("queue", textOf(queue, "The queue")));
   if ("tenant" in selection) terms.push(isTerm("tenant", textOf(tenant, "The tenant")));

@@ -107,7 +107,7 @@ const settings = {
   ...names("runningMax", "queuedMax", "rate", "keep", "keepFailed", "stallAfter"),
 };
 
-/** The other methods take these, so a program without types would expect them to apply. */
+/** The other methods accept these options, so an untyped program would expect them to apply here too. */
 const counts = withRule(call, (given) => {
   if ("tenant" in given || "labels" in given)
     throw invalid("counts covers the whole queue.", "Use jobs.where({ queue, tenant }).count().");

@@ -27,7 +27,7 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
   checkInputSize(new TextEncoder().encode(json).length);
   const topic = topicAt(task);
   const values = [topic ?? task, json, JSON.stringify({ ...settings, ...senderFields(given) })];
-  // A driver that learns of a parameter of the type json would encode the text a second time.
+  // If the parameter had the type json, a driver would encode the text a second time.
   const parts = [
     `select "${schema}".${topic === undefined ? "enqueue" : "publish"}(`,
     "::text, ",

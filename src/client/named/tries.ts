@@ -47,7 +47,7 @@ export type SendNamed = (
 export interface Limit extends TimeLimit {
   /** Decides whether the call is retried after an error. By default, every retryable error is. */
   readonly retries?: (error: SkeinError) => boolean;
-  /** With `isPaused`: when its time last began to pass, or infinity during a pause. */
+  /** With `isPaused`: when the timeout last resumed running, or Infinity while it is paused. */
   readonly runsSince?: () => number;
   /** The call is a task's, and waits for room for as long as that takes (P12). */
   readonly awaitsRoom?: boolean;

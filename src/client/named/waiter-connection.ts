@@ -1,10 +1,10 @@
-// Tells the leader which attempt is waiting for a job. The leader can then run the job with that attempt's permit (F15),
-// and refuse a wait that would never end (F14).
+// Reports to the leader which attempt is waiting for a job. The leader can then run the job with that attempt's permit
+// (F15), and refuse a wait that would deadlock (F14).
 //
-// A stream of waits cannot say that, because many attempts share it. So a wait that lasts is reported on the route for
-// one job. Other clusters do not know the id.
-// The report is repeated for as long as the wait lasts, which informs the next leader, and more often if the
-// leader responds that it watches the wait for a deadlock. A wait that is abandoned is withdrawn.
+// A multiplexed wait stream cannot identify the waiter, because many attempts share it. So a long wait is also reported
+// on the route for a single job. Other clusters do not know the attempt's job id. The report is repeated while the wait
+// lasts, so that a new leader learns of it, and more often if the leader responds that it is checking the wait for a
+// deadlock. An abandoned wait is withdrawn.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait } from "../../protocol/wait-records.ts";

@@ -24,7 +24,7 @@ export interface AlertNote {
   readonly until: number | null;
 }
 
-/** The alert of lost batches, which only an acknowledgement ends (X30). */
+/** The alert for lost commits, which only an acknowledgement ends (X30). */
 export const lostCommitsAlert = "BatchesLost";
 
 /** The key of an alert in `state.alerts`. */

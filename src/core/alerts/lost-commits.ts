@@ -55,7 +55,10 @@ export function forkAt({ elections }: State, about: string): Election | undefine
   return elections.find(({ index }) => String(index) === about);
 }
 
-/** In a stored journal, a leader of 0.9.0 may have ended the alert, so only the fact counts as an acknowledgement. */
+/**
+ * In a stored journal, a leader of 0.9.0 may have ended the alert, so only the fact `isAcknowledged` counts as an
+ * acknowledgement.
+ */
 export function applyLoss(state: State, alert: RecordedAlert, effects: Effect[]): void {
   const { about, facts = {} } = alert;
   const [batch, isAcknowledged] = [Number(about), facts["isAcknowledged"] === true];

@@ -1,4 +1,4 @@
-// Records the beginning and the end of an alert (X11). The leader's watch decides what is one.
+// Records the beginning and the end of an alert (X11). The leader's watch decides which conditions are alerts.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Effect } from "../effect.ts";

@@ -1,4 +1,4 @@
-// What the state knows about apps: their versions, and the definition that each task's name stands for (U1).
+// The state of apps: their versions, and the definition that each task name resolves to (U1).
 
 import type { AppCode, Concurrency, Timeouts } from "../../protocol/model.ts";
 import { declaredVersion, type ManifestTask } from "../../protocol/model/apps.ts";
@@ -39,12 +39,15 @@ export interface NewVersion {
   readonly tasks: string;
 }
 
-/** What a task's name stands for now. It is replaced whenever an app changes. */
+/** The current definition of a task name. It is replaced whenever an app changes. */
 export interface Definition {
   readonly app: App;
   readonly version: AppVersion;
   readonly task: ManifestTask;
-  /** Its version is current, live or declared, or its app `hasHosted`. Otherwise only the jobs that exist go by it. */
+  /**
+   * Its version is current, live or declared, or its app `hasHosted`. Otherwise the definition applies only to existing
+   * jobs.
+   */
   readonly isOffered: boolean;
   /** The lowest rank among the live versions that have this name, or Infinity. */
   oldestLiveRank: number;
@@ -54,7 +57,7 @@ export interface Definition {
   formerPrefixes?: readonly FormerPrefix[];
   /** By fixed concurrency key: what the deployed tasks of its app declare for it. */
   readonly fixedKeys: ReadonlyMap<string, readonly Concurrency[]>;
-  /** The same objects for all jobs without options, so that their kind is found at once. */
+  /** All jobs without options share these objects, so that their kind is found quickly. */
   readonly code: AppCode;
   readonly timeouts: Timeouts;
 }
@@ -128,14 +131,14 @@ export function isLive({ leftWall }: AppVersion): boolean {
   return leftWall === 0;
 }
 
-/** Whether it holds the tasks that no worker has had yet (see declare.ts). */
+/** Whether this version holds the declared tasks, which no worker has offered yet (see declare.ts). */
 export function isDeclared({ name }: AppVersion): boolean {
   return name === declaredVersion;
 }
 
 /**
- * Whether a hosted worker has run a kept version. The processes of such an app may handle different tasks, so a
- * version without workers is not known to be obsolete, and its names stay open (U10).
+ * Whether a hosted worker has run a kept version. The processes of such an app may handle different tasks, so a version
+ * without workers is not known to be obsolete, and its task names still accept jobs (U10).
  */
 export function hasHosted({ versions }: App): boolean {
   return [...versions.values()].some(({ isHosted }) => isHosted);

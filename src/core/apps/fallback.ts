@@ -1,5 +1,5 @@
-// Decides which versions may run a pinned job (U11). The wait for a version counts from the moment that its last
-// worker left, and not from the moment that a job became ready. So a rollback costs one minute in total.
+// Decides which versions may run a pinned job (U11). The wait for a version starts when its last worker left, and not
+// when a job became ready. So a rollback delays jobs by one minute in total.
 
 import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -18,7 +18,10 @@ export interface VersionFloor {
 
 const noFloor: VersionFloor = { rank: 0, until: Infinity };
 
-/** The job's own rank or, after the wait, that of the newest older version. `isAble` applies the permanent filters. */
+/**
+ * Returns the job's own rank or, once the wait for that version is over, the rank of the newest older version. `isAble`
+ * applies the permanent filters.
+ */
 export function versionFloor(
   state: State,
   job: Job,

@@ -10,10 +10,11 @@ export function lacksKey(spec: JobSettings, task: ManifestTask | undefined, app:
   if (!wanted) return false;
   const isOrdered = task?.concurrency?.hold === true;
   const lacksHold = isOrdered && !concurrency?.hold;
-  // Unless the key is ordered, later jobs keep to the former prefix (S18).
+  // Unless the key is ordered, a changed prefix does not count, because later jobs keep the former prefix (S18).
   if (used)
     return lacksHold || used.from !== wanted.from || (isOrdered && used.prefix !== wanted.prefix);
-  // An explicit key wins, but only one that was given under a declaration can have turned off `hold` on purpose.
+  // An explicit key takes precedence. But it can have disabled `hold` on purpose only if the task already declared
+  // `keysFrom`.
   return concurrency === null || (lacksHold && !keysFrom) || hasFixedKey(spec, app);
 }
 

@@ -1,5 +1,5 @@
-// Pins a job with steps, children or an interrupted batch to the newest version that has run it, and a child to that of its parent (U11).
-// Only `apply` may call the functions that change the state.
+// Pins a job with steps, children or an interrupted batch to the newest version that has run it, and pins a child to its
+// parent's version (U11). Only `apply` may call the functions that change the state.
 
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { batchSizeFor } from "../../protocol/model/batching.ts";
@@ -35,7 +35,8 @@ export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonl
 
 /** Called before an attempt that may have started is taken off its worker. It may have run a step without recording it. */
 export function pinByAttempt(state: State, job: Job, task: number, reason: number): void {
-  // A refusal has recorded all that it ran, and a pin would keep the job from the version that can finish it.
+  // A parked attempt has recorded every step that it ran, and a pin would keep the job from the version that can finish
+  // it.
   if (reason === endReasons.parked.code) return;
   if (!mayPin(state, job)) return;
   if (mayHaveRunSteps(state, job, task, reason) || isBatchTooNew(state, job, task))

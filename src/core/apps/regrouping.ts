@@ -54,7 +54,7 @@ export function applyPinsRegrouped(state: State, { task, count }: PinsRegrouped)
   const numbers = oldestIn(classes, pass.through, count);
   pass.through = numbers.length < count ? state.nextJob : (numbers.at(-1) ?? 0);
   regroupAll(state, numbers);
-  // Tasks take turns, because this one goes to the end of the map.
+  // Moving this task to the end of the map makes the tasks round-robin.
   regroupings.delete(task);
   const to = oldestLiveRank(definitions, task);
   if (numbers.length === count) regroupings.set(task, pass);
@@ -66,7 +66,10 @@ function taskOf(own: TaskClass): string | undefined {
   return spec?.code.kind === "app" ? spec.task : undefined;
 }
 
-/** Jobs are split off when an older version comes, and return when it leaves. So a usual deploy skips the backlog. */
+/**
+ * Whether this pass can move jobs out of the class. Jobs are split off when an older version appears, and return when it
+ * leaves. So an ordinary deploy does not visit the backlog.
+ */
 function mayLoseJobs(own: TaskClass, { from, to }: Regrouping): boolean {
   return isSplitByVersion(own) === to > from;
 }

@@ -15,7 +15,7 @@ export function appOfJob({ code }: Pick<JobSpec, "code">): string | undefined {
   return code.kind === "app" ? code.app : undefined;
 }
 
-/** Whether a worker's word counts for an attempt that it is not known to have run. */
+/** Whether a worker's report is trusted for an attempt that it is not known to have run. */
 export function mayReportOn({ appToken, app }: WorkerInfo, spec: Pick<JobSpec, "code">): boolean {
   return appToken === undefined || appOfJob(spec) === app?.name;
 }

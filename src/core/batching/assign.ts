@@ -1,5 +1,5 @@
-// Starts an input batch around the task for which placement has found room. The members are chosen only now, so that
-// a batch is full whenever there is a backlog, and has the tenants whose turn it is (R9).
+// Starts an input batch for the task that placement has found room for. The other members are chosen only now, so that a
+// batch is full whenever there is a backlog, and follows the round-robin of tenants (R9).
 
 import { endReasons, taskState } from "../../protocol/model.ts";
 import { batchSizeFor } from "../../protocol/model/batching.ts";

@@ -1,5 +1,5 @@
-// Says what an input batch takes from limits (R13): their concurrency and a fixed cost once, and a cost from the input
-// for each member.
+// Computes what an input batch is charged against limits (R13): their concurrency and any fixed cost once per batch, and
+// any input-dependent cost once per member.
 
 import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { endInvitations, roomAt } from "../call-limits/lanes.ts";
@@ -12,10 +12,16 @@ import type { InputBatch } from "./input-batch.ts";
 import { waitQueueOf, settingsOf } from "./wait-queues.ts";
 import { memberOf } from "./members.ts";
 
-/** A batch that exceeds an entire rate waits for this share of it. More would leave the rate unused meanwhile. */
+/**
+ * A batch whose cost exceeds the entire rate waits for this share of the rate. Waiting for more would leave the rate
+ * unused.
+ */
 const shareOfCut = 0.1;
 
-/** What the batch of a ready task waits for. That is its whole cost, so that a backlog has full batches. */
+/**
+ * The charges that a ready task's batch waits for. They cover the batch's full cost, so that a backlog forms full
+ * batches.
+ */
 export function awaitedCharges(state: State, job: ScannedJob, task: number): Charge[] {
   const waitQueue = waitQueueOf(state, job);
   if (waitQueue && !memberOf(state, job, task)) waitQueue.cost = costOf(state, waitQueue, job);

@@ -26,7 +26,7 @@ export interface Candidate<Of = Job> {
 /** The size of a member in an order, without its input, its labels and the names that its caller has chosen. */
 const bytesPerMember = 480;
 
-/** Some tasks are passed over, such as the members of batches that must restart. */
+/** Some tasks are skipped, such as the members of batches that must restart. */
 const checksPerMember = 4;
 
 /** Adds a task to the batch's charges, or says why not: it is "unlike" the others, or the batch is "full". */
@@ -81,7 +81,10 @@ interface Cursor {
   ticket: number;
 }
 
-/** The ready tasks in the order of their turns. A job's ticket stands for its first one, and the others follow (S10). */
+/**
+ * Yields the ready tasks in round-robin order. A job's ticket is that of its first task, and its other tasks follow
+ * (S10).
+ */
 function* inTurn(waitQueue: BatchWaitQueue): Generator<Candidate<ScannedJob>> {
   const cursors = new Heap<Cursor>([], byTicket);
   const jobs = scanWaitQueue(waitQueue);

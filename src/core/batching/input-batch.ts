@@ -32,8 +32,8 @@ export interface Member {
   readonly job: JobNumber;
   readonly task: number;
   /**
-   * An `answered` attempt is still on its worker, but the function has returned its outcome. A `pending` member has
-   * none yet, so the batch must restart for it. It need not for one that is `done`.
+   * An `answered` member's attempt is still on its worker, but the function has returned its outcome. A `pending` member
+   * has no outcome yet, so the batch must restart for it. A `done` member needs no restart.
    */
   status: "running" | "answered" | "pending" | "done";
   /** Its task has ended, and its input is dropped when it leaves the batch. */

@@ -1,5 +1,5 @@
-// Follows the members of input batches through the transitions of their tasks (tasks.ts). Whatever that means for a
-// whole batch is left to settle.ts, which runs before the entry is over.
+// Tracks the members of input batches through their tasks' transitions (tasks.ts). settle.ts handles the consequences for
+// the batch as a whole, before the same entry has been fully applied.
 
 import { isEnded } from "../columns.ts";
 import { jobNumbered, present } from "../invariants.ts";
@@ -61,7 +61,7 @@ export function queueOf({ queues }: State, { queue }: InputBatch): Queue {
   return present(queues.get(queue), "the queue of a batch");
 }
 
-/** Whether the task is the one in whose name its batch takes a permit, or is in no batch. */
+/** Whether the task takes a permit: it is either the head of its batch, or in no batch. */
 export function takesPermit(state: State, job: Job, task: number): boolean {
   const head = memberOf(state, job, task)?.batch.run?.head;
   return !head || (head[0] === job.number && head[1] === task);

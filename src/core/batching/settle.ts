@@ -74,7 +74,7 @@ function endRun(state: State, batch: InputBatch): void {
   dropIfUnused(state, head);
 }
 
-/** The longest backoff counts for all. */
+/** All members wait for the longest backoff among the pending members. */
 function awaitRestart(state: State, { members }: InputBatch): void {
   let until = 0;
   for (const { job, task, status } of members)

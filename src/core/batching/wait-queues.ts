@@ -19,7 +19,7 @@ import { memberOf } from "./members.ts";
 /** Measured, without its key. */
 const bytesPerWaitQueue = 420;
 
-/** Takes the place of `openJob`. */
+/** Used instead of `openJob` for a batched job. */
 export function joinWaitQueue(state: State, own: TaskClass, job: ScannedJob): void {
   if (blockingLoss(state, job)) return openJob(state, own, job);
   const waitQueue = waitQueueFor(state, job);
@@ -27,7 +27,7 @@ export function joinWaitQueue(state: State, own: TaskClass, job: ScannedJob): vo
   show(state, waitQueue);
 }
 
-/** Takes the place of `closeJob`. */
+/** Used instead of `closeJob` for a batched job. */
 export function leaveWaitQueue(state: State, own: TaskClass, job: ScannedJob): void {
   if (blockingLoss(state, job)) return closeJob(state, own, job);
   const waitQueue = waitQueueFor(state, job);
@@ -48,7 +48,7 @@ export function countInWaitQueue(state: State, job: ScannedJob, change: number):
   show(state, waitQueue);
 }
 
-/** Called when a batch has left the wait queue. The rest may be younger, and then waits again. */
+/** Called when a batch has left the wait queue. The remaining tasks may be newer, in which case the queue waits again. */
 export function renewWait(state: State, waitQueue: BatchWaitQueue): void {
   if (waitQueue.ready === 0 || isFull(state, waitQueue)) return;
   let dueAt = Infinity;

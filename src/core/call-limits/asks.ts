@@ -90,7 +90,7 @@ function releaseUndeclared(
   if (kept.length > 0) emit(turn, { kind: "limitsTaken", ...holder, charges: kept });
 }
 
-/** A pause only grows, because the answers to concurrent calls come in any order. */
+/** A pause can only be extended, because the responses to concurrent calls arrive in any order. */
 export function pauseLimit(turn: Turn, job: Job, paused: PausedLimit, ms: number): void {
   const { limit, per } = paused;
   const key = (per === "tenant" ? job.spec.tenant : paused.key) ?? "";

@@ -7,7 +7,7 @@ import type { Bucket, Ledger } from "./ledger.ts";
 
 type Rate = NonNullable<LimitDeclaration["rate"]>;
 
-/** What other calls have been promised. */
+/** The capacity that is reserved for other calls. */
 export interface Reserved {
   readonly reservedCalls: number;
   readonly reservedCost: number;
@@ -80,7 +80,7 @@ export function usedAt({ unsent, spent }: Bucket, rate: Rate, time: number): num
   return spent.reduce((sum, [at, cost]) => sum + (expiryOf(rate, at) > time ? cost : 0), unsent);
 }
 
-/** The time from which a bucket without calls is like a new one. */
+/** The time from which a bucket without calls is equivalent to a new bucket. */
 export function idleAt(rate: Rate | undefined, { spent, pausedUntil }: Bucket): number {
   const last = spent.at(-1);
   return Math.max(pausedUntil, rate && last ? expiryOf(rate, last[0]) : 0);

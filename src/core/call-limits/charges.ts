@@ -1,4 +1,4 @@
-// Says what a task's start or a step takes from which buckets.
+// Computes which buckets a task's start or a step is charged to, and how much.
 //
 // A named job follows its task's definition, so a deploy that adds a limit also applies to the backlog. Such a job may
 // lack a field that is required of new ones. It then costs 1, and shares one key with the others that do.

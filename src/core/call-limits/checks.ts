@@ -1,4 +1,5 @@
-// Refuses a call that could never start: its cost is too high, or something that waits for it holds its concurrency (S22).
+// Refuses a call that could never start: either its cost exceeds the limit, or the concurrency that it needs is held by a
+// task that is waiting for it (S22).
 
 import { readerOf, storedIn } from "../../protocol/apps/input-keys.ts";
 import type { StoredField } from "../../protocol/apps/input-keys.ts";

@@ -1,5 +1,6 @@
-// Decides which declaration of a limit holds (S21). Every use brings its own, and the newest that is still deployed wins.
-// So old workers cannot bring an old limit back during a deploy, and a rollback does once the new ones have left.
+// Decides which declaration of a limit is in effect (S21). Every use includes a declaration, and the newest one that is
+// still deployed wins. So old workers cannot restore an old limit during a deploy, but a rollback does once the new
+// workers have left.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
@@ -65,7 +66,7 @@ export function sourceOfStep(
 
 const noSource: Source = { app: "", version: "", time: 0, worker: 0, workerTime: 0 };
 
-/** The declaration that would hold after this one was offered. */
+/** The declaration that would be in effect after this one was offered. */
 export function winnerOf(state: State, limit: LimitDeclaration, source: Source): LimitDeclaration {
   const known = state.ledger.limits.get(limit.name);
   return !known || outranks(state, { limit, source }, known) ? limit : known.limit;
@@ -102,7 +103,7 @@ export function declare(turn: Turn, limit: LimitDeclaration, source: Source): vo
   emit(turn, { kind: "limitDeclared", v: 1, limit, source, forgets });
 }
 
-/** Its next use declares it again. */
+/** Returns the name of a limit that can be evicted, or "". Its next use declares it again. */
 function unusedLimit({ ledger, waiters }: State): string {
   const used = new Set(waiters.stepCounts.keys());
   for (const { limit } of ledger.buckets.values()) used.add(limit);

@@ -71,7 +71,7 @@ function changeHold(state: State, { job, task, name, change: how }: HoldChanged)
   if (holds.size === 0) state.ledger.holds.delete(taskKey(job, task));
 }
 
-/** Called when an attempt is over, which for a task that has ended is only when its worker says so (K6). */
+/** Called when an attempt is over. If its task has already ended, that is only when its worker reports so (K6). */
 export function releaseHolds(state: State, job: number, task: number): void {
   const holds = state.ledger.holds.get(taskKey(job, task));
   if (!holds) return;
@@ -92,7 +92,10 @@ function settle(state: State, hold: Hold, isOver: boolean): void {
   }
 }
 
-/** A surplus counts from now, because the provider may have charged it only at the end of the call. */
+/**
+ * Corrects a charge's cost. An increase counts from now, because the provider may have charged it only at the end of the
+ * call.
+ */
 function correct(state: State, hold: Hold, { limit, cost }: Pick<Charge, "limit" | "cost">): void {
   const at = hold.charges.findIndex((one) => one.limit === limit);
   const charge = present(hold.charges[at], "the charge to correct");

@@ -21,14 +21,14 @@ const newBucket = createBucket("");
 
 // ── room ─────────────────────────────────────────────────────────────────────────────────
 
-/** When the call fits into its limit, whatever others are waiting for. */
+/** The time at which the call fits into its limit, ignoring other waiters. */
 export function allowedAt({ ledger }: State, charge: Charge): number {
   const declared = ledger.limits.get(charge.limit);
   const bucket = ledger.buckets.get(bucketId(charge)) ?? newBucket;
   return declared ? fitsAt(declared.limit, bucket, charge.cost, unreserved) : bucket.pausedUntil;
 }
 
-/** When it also keeps the pace, and leaves what is reserved. */
+/** Like `allowedAt`, but also respects pacing and the reservations of other calls. */
 export function roomAt(state: State, charge: Charge): number {
   const { limit } = state.ledger.limits.get(charge.limit) ?? {};
   if (!limit) return allowedAt(state, charge);

@@ -1,7 +1,8 @@
-// What the state knows about limits on calls (S19).
+// The state of call limits (S19).
 //
-// The ledger is journaled, and it alone keeps calls within their limits: nothing runs without a charge in it. Who is served
-// next is derived (`Waiters`), so a new leader rebuilds it, and a mistake there can delay a call but never add one.
+// The ledger is journaled, and it alone enforces the limits: nothing runs without a charge in it. The order of the
+// waiting calls is derived (`Waiters`), so a new leader rebuilds it. A mistake there can delay a call, but never exceed a
+// limit.
 
 import type { StoredField } from "../../protocol/apps/input-keys.ts";
 import type { LimitDeclaration } from "../../protocol/model/call-limits.ts";
@@ -41,7 +42,7 @@ export interface Bucket {
   active: number;
   /** The cost of the calls that may not have been sent yet. */
   unsent: number;
-  /** The cost of the others, oldest first, in at most about a hundred spans of time. */
+  /** The cost of the calls that have been sent, oldest first, in at most about a hundred time spans. */
   readonly spent: Spent[];
   /** How far the calls were ahead of an even pace at `aheadAt`, in thousandths of a cost. */
   ahead: number;
@@ -192,20 +193,26 @@ export interface Waiters<Jobs> {
   arrivals: number;
 }
 
-/** The starts of one class, or the steps of one task, that have the same tenant and limits. Only the first is ever examined. */
+/**
+ * A queue of the starts of one class, or the steps of one task, that have the same tenant and limits. Only its first
+ * member is ever examined.
+ */
 export interface Lane<Jobs> {
   readonly id: string;
   /** Empty for a lane of steps. */
   readonly classKey: string;
   readonly tenant: string;
   readonly priority: number;
-  /** Its members also have the same keys. Any other lane passes a member on to such a one when its key is full. */
+  /** Its members also have the same keys. An unkeyed lane moves a member to a keyed lane when that member's key is full. */
   readonly isKeyed: boolean;
   readonly members: Jobs;
   position: Position<Jobs> | undefined;
   /** The set in `behindKeys` or `stalled` that it is in. */
   restsIn: Set<Lane<Jobs>> | undefined;
-  /** How often its first member has lost its turn in one wait queue to another limit, and what it has reserved since. */
+  /**
+   * How often its first member reached the front of a wait queue but had to move on to another limit, and what it has
+   * reserved since.
+   */
   moves: number;
   reserved: readonly Charge[];
 }
@@ -235,7 +242,7 @@ export interface Position<Jobs> {
   readonly arrival: number;
 }
 
-/** Reserves room for a call whose turn has come, until it arrives or takes too long. */
+/** Reserves capacity for the call that is next, until that call takes the capacity or the invitation expires. */
 export interface Invitation extends Holder {
   readonly charges: readonly Charge[];
   /** The concurrency key of a start. */

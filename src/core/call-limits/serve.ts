@@ -1,10 +1,12 @@
-// Decides whose turn it is under limits (S20). The first member of a wait queue's first lane is invited once all its limits have
-// room: a job returns to placement, and a step's wait ends. Room stays reserved until it arrives, but is taken only then.
+// Decides which waiting call is served next under limits (S20). The first member of a wait queue's first lane is invited
+// once all its limits have room: a job returns to placement, and a step's wait ends. The room is reserved meanwhile, and
+// is charged only when the call starts.
 //
 // - A lane that lacks another limit at its turn moves to that wait queue and keeps nothing, so a full tenant never blocks a shared limit.
 // - Two busy limits might never have room at once. So a lane that has moved twice reserves the limits before the one that
 //   it waits for. All lanes use the same order, which rules out a deadlock. In a long wait, only one lane keeps its reservation.
-// - A suspended step also waits for the limits that its task takes when it resumes, so no room is kept for one that cannot come.
+// - A suspended step also waits for the limits that its task takes on resuming, so no room is reserved for a step that
+//   cannot run.
 // - An invitation expires. If its job has found no worker, the class gets no more until one of its jobs has started.
 
 import { limits } from "../../protocol/limits.ts";
@@ -75,7 +77,7 @@ function serveWaitQueue(turn: Turn, waitQueue: LimitWaitQueue): void {
   else lanes.waitQueueChanged(turn.state, waitQueue);
 }
 
-/** `from` is the wait queue whose first lane this is. Without it, the lane only finds its wait queue. */
+/** `from` is the wait queue in which this lane is first. Without it, the lane is only added to the right wait queue. */
 function move(turn: Turn, lane: Lane, from: LimitWaitQueue | undefined): void {
   const { state, time } = turn;
   const head = headOf(turn, lane);
@@ -90,7 +92,8 @@ function move(turn: Turn, lane: Lane, from: LimitWaitQueue | undefined): void {
     return charge !== own && lanes.isBlocked(state, charge, time);
   });
   const blocker = charges[at];
-  // The steps behind it may have other keys, or may be running and hold the very limit that its task lacks.
+  // The blocker may affect only the first step. Later steps may have other keys, or may be running and hold the very
+  // limit that the first step's task lacks.
   const blocksOnlyHead =
     blocker?.per === "key" || (blocker && wait?.limit?.charges.includes(blocker) === false);
   if (blocksOnlyHead && !lane.isKeyed) return passToKeyedLane(state, head);
@@ -148,7 +151,10 @@ function divert(turn: Turn, lane: Lane, head: Head): boolean {
   return true;
 }
 
-/** A task that is in its own backoff, held or parked would not come for its turn. It asks again when it runs. */
+/**
+ * A task that is in its own backoff, held or parked could not use an invitation. It requests the limit again when it
+ * runs.
+ */
 function canContinue({ job, task }: Head): boolean {
   if (isSuspended(job, task)) return true;
   const whole = wholeJob(job);
@@ -177,7 +183,7 @@ function passToKeyedLane(state: State, { job, task, charges, wait }: Head): void
   }
 }
 
-/** Lets the member ask again. */
+/** Ends the member's wait, so that it requests its limits again. */
 function dismiss(turn: Turn, { job, task, wait }: Head): void {
   const { state } = turn;
   if (wait) return addRecords(turn, { job: job.number, task, records: [endOf(wait)] });
@@ -220,7 +226,10 @@ function isRunning(job: ScannedJob, task: number): boolean {
   return !isPacked(job) && stateOf(job.tasks, task) === taskState.assigned;
 }
 
-/** The task queues for its concurrency key without any room, and its step is first in its lane when it asks again. */
+/**
+ * Wakes the task to wait for its concurrency key, without reserving room. Its step goes to the front of its lane when it
+ * asks again.
+ */
 function wakeBehindKey(turn: Turn, lane: Lane, head: Head): void {
   if (!lane.isKeyed) return passToKeyedLane(turn.state, head);
   const key = keyOf(head.job);

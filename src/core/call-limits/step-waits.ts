@@ -1,4 +1,5 @@
-// The waits of steps for limits, as the fold of their records and the advice on lingering see them.
+// Tracks the steps that wait for limits. It applies their `limit` records, and helps decide whether a waiting attempt
+// should stay in its process or be suspended.
 
 import { limits } from "../../protocol/limits.ts";
 import type { Job, State } from "../state.ts";
@@ -10,14 +11,14 @@ const headStart = 2 ** 48;
 
 /** Called when a `limit` record is applied. */
 export function beginLimitWait(state: State, job: Job, task: number, value: string): LimitWait {
-  // asks.ts has written it.
+  // The cast is safe, because asks.ts wrote the value.
   const { charges, isBack } = JSON.parse(value) as Pick<LimitWait, "charges"> & { isBack?: true };
   const wait = { ticket: ++state.ledger.waitsBegun - (isBack ? headStart : 0), charges };
   addStep(state, { job, task }, wait);
   return wait;
 }
 
-/** Whether only time is needed, or the end of a running call, and not too much time. */
+/** Whether each charge either fits within `limitLingerMs`, or only waits for a running call to end. */
 export function mayBeServedSoon(state: State, { charges }: LimitWait): boolean {
   return charges.every((charge) => {
     const at = allowedAt(state, charge);
@@ -25,7 +26,7 @@ export function mayBeServedSoon(state: State, { charges }: LimitWait): boolean {
   });
 }
 
-/** Whether so few steps wait that this one is worth its permit even if other jobs need that. */
+/** Whether so few steps are waiting that this one should keep its permit, even if other jobs need it. */
 export function isNearFront({ waiters }: State, { ticket, charges }: LimitWait): boolean {
   const isShort = (limit: string) =>
     (waiters.stepCounts.get(limit) ?? 0) <= limits.limitLingerersMax;

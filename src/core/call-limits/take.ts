@@ -16,7 +16,10 @@ export function declaredCharges(turn: Turn, job: ScannedJob, task: number): Char
   return (job.kind.spec.batch ? awaitedCharges : chargesOfStart)(state, job, task);
 }
 
-/** For callers that start a task out of order, and so ignore who else waits. If it does not fit, a turn follows when it may. */
+/**
+ * Whether the charges fit, ignoring other waiters. It is for callers that start a task out of order. If they do not fit,
+ * a turn is scheduled for when they may.
+ */
 export function fitsLimits(turn: Turn, charges: readonly Charge[]): boolean {
   const { state, time } = turn;
   for (const charge of charges) {

@@ -1,5 +1,5 @@
-// Decides what follows when data is not there: the input of an attempt (B10), or the bytes of a result. Neither
-// is the task's fault, so it runs again uncharged, until there is no hope left.
+// Decides what happens when data is missing: the input of an attempt (B10), or the bytes of a result. Neither is the
+// task's fault, so it is retried without a charge, until the data is considered permanently lost.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";

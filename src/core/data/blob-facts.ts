@@ -14,9 +14,9 @@ export interface BlobFacts {
   isNeeded?(hash: PayloadHash): boolean;
   /** Whether a draining worker may have blobs that still need a copy elsewhere (B11). */
   handsOver?(worker: WorkerNumber): boolean;
-  /** Whether a worker that drains or is away may have the last copy of a needed blob. It may if that is unknown. */
+  /** Whether a draining or absent worker may have the last copy of a needed blob. Returns true if that is unknown. */
   holdsLast?(worker: WorkerNumber): boolean;
-  /** The workers of which the state says wrongly whether they hold data, each with the truth (B14). */
+  /** The workers whose recorded holder status is out of date, each with its actual status (B14). */
   holdingsToNote?(): Iterable<readonly [worker: WorkerNumber, holds: boolean]>;
 }
 

@@ -1,4 +1,4 @@
-// Answers which jobs use stored payloads. The state has no index for this, because only people ask.
+// Finds the jobs that use stored payloads. The state has no index for this, because only interactive queries need it.
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { State } from "../state.ts";

@@ -1,5 +1,5 @@
-// Indexes the unfinished jobs by the jobs that they come after. `Job.dependents` is not enough to protect a job
-// from deletion: it leaves out those that came after the job had succeeded, and they too may read its results.
+// Indexes the unfinished jobs by the jobs that they depend on. `Job.dependents` is not enough to protect a job from
+// deletion: it omits the dependents that were created after the job had succeeded, and those may read its results too.
 
 import type { Job, State } from "../state.ts";
 

@@ -3,7 +3,7 @@
 import { environmentHash } from "../../protocol/model.ts";
 import type { FailedBuild, Job, Worker } from "../state.ts";
 
-/** A pause that was over before the job came says nothing about the job. */
+/** A pause that ended before the job was created is ignored. */
 export function failedBuildOf(job: Job, { failedBuilds }: Worker): FailedBuild | undefined {
   const failed = failedBuilds?.find(({ hash }) => hash === environmentHash(job.spec));
   return failed && (failed.isPaused || failed.until > job.createdTime) ? failed : undefined;

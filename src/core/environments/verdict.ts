@@ -87,7 +87,7 @@ function awaitsFirstRun(state: State, job: Job): boolean {
   return stateOf(job.tasks, 0) === taskState.ready && !state.queues.get(job.spec.queue)?.paused;
 }
 
-/** Retries are meant to outlast an outage, so a job that has more of them, or is much younger, keeps waiting. */
+/** Retries are meant to outlast an outage, so a job that allows more retries, or is much newer, keeps waiting. */
 function hasHadItsRetries({ time }: State, job: Job, failed: Job): boolean {
   const { attempts } = job.spec.retry;
   const isAsOld = 2 * (time - job.createdTime) >= time - failed.createdTime;
@@ -118,8 +118,9 @@ function isUnrecoverable(state: State, job: Job, reporter: Worker, building?: Bu
 }
 
 /**
- * The journal does not say whether an attempt has begun, and the first ones may run for hours. Only a worker that
- * keeps failing and is building again does not count, or workers with slow builds would wait for each other forever.
+ * The journal does not record whether an attempt has started, and the first attempts may run for hours. So a worker
+ * counts as running the job unless it keeps failing and is building again. Without that exception, workers with slow
+ * builds would wait for each other forever.
  */
 function mayBeRunning(job: Job, worker: Worker, building?: Building): boolean {
   if (!worker.active.has(job.number) || isPausedFor(job, worker)) return false;
@@ -129,9 +130,9 @@ function mayBeRunning(job: Job, worker: Worker, building?: Building): boolean {
 }
 
 /**
- * A worker that is filled by replicas or very long tasks may never get to try. The job stops waiting for it after a
- * while, unless it could do better than the reporter: it has another platform, or is using the environment. A single
- * failing worker may itself be broken, so it overrules only a worker whose work never ends.
+ * A worker that is full of replicas or very long tasks may never get to try the build. The job stops waiting for it after
+ * a while, unless it could succeed where the reporter failed: it has another platform, or is using the environment. A
+ * single failing worker may itself be broken, so one failure suffices only if the untried worker's work never ends.
  */
 function isOutOfReach(state: State, job: Job, reporter: Worker, untried: Worker): boolean {
   const hasWaited = state.time - job.createdTime >= limits.buildPauseMaxMs;

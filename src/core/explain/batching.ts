@@ -1,4 +1,4 @@
-// Says what a task waits for, or runs with, because its task takes inputs in batches.
+// Explains what a batched task is waiting for, or which batch it is running in.
 
 import { taskState } from "../../protocol/model.ts";
 import { count, plural, timeLeft } from "../../text/format.ts";

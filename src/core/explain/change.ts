@@ -162,13 +162,13 @@ function changeOfWorkers(
   const { task, needs } = job.spec;
   if (app !== undefined) return { kind: "host", app, task, labels: needs.required };
   const unlabelled = idle.find(({ by, worker }) => by.join() === "labels" && !worker.hosted);
-  // If the right worker exists but is unhealthy, the labels of the others are not the mistake.
+  // If a suitable worker exists but is unhealthy, do not suggest changing the labels of the others.
   const isRightOneUnhealthy = [...state.workers.values()].some(
     (worker) => unhealthy.has(worker.number) && couldEverRun(state, job, worker),
   );
   if (unlabelled && !isRightOneUnhealthy) {
     const { info } = unlabelled.worker;
-    // A worker finds its tools again by itself.
+    // A worker detects its tools automatically, so their labels need not be given.
     const given = Object.entries(info.labels).filter((label) => !toolText(...label));
     return {
       kind: "label",

@@ -74,7 +74,7 @@ export interface WorkerFacts extends WaitText {
   readonly stalled?: string | undefined;
   /** Says which file a task waits for and where its copies are, in whole sentences. */
   readonly absent?: (hash: string) => string | undefined;
-  /** A pool is getting a worker, so nobody should start one by hand. */
+  /** A pool is already adding a worker, so do not suggest starting one manually. */
   readonly isWorkerComing?: boolean;
 }
 
@@ -377,7 +377,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   );
   const all = byWorkers(state, job, task, time, said);
   const refusals = all.filter(({ rule }) => isNext || rule !== "order");
-  // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
+  // A queue or key limit is temporary, so it is not the main reason if no worker could ever run the task.
   const isUnrecoverable = !queue.paused && !job.gang && all.every(({ rule }) => rankOf(rule) === 2);
   return isUnrecoverable ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
@@ -405,7 +405,7 @@ function byWorkers(
   let takers = 0;
   for (const worker of workers) {
     const unhealthyReason = unhealthy.get(worker.number);
-    // Room that comes free is of no use on a worker that can start nothing.
+    // Free capacity is of no use on a worker that cannot start anything.
     const filters = workerFilters.filter(
       ({ name }) => unhealthyReason === undefined || rankOf(name) > 0,
     );

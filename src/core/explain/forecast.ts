@@ -91,7 +91,7 @@ export function forecastIn(ms: number): Forecast {
   return { ms, text: `It will be ready in ${lasting(ms)}.` };
 }
 
-/** Run times do not tell when sleeping tasks wake, or when a reservation has served its purpose. */
+/** Run times cannot predict when sleeping tasks wake, or when a reservation ends. */
 function heldBack(state: State, job: Job, suitable: readonly Worker[]): Forecast {
   const what = suitable.every((worker) => hasEnoughAsleep(state, job, worker))
     ? "it will start when enough sleeping tasks have woken up"

@@ -57,7 +57,7 @@ export function outlook(
     return { ...nothing, forecast: forecastIn(left) };
   }
   if (byte !== taskState.ready) return nothing;
-  // A gang starts when enough has ended at the same moment, which no count of tasks foretells.
+  // A gang starts only when enough capacity is free at the same time, which a count of tasks cannot predict.
   if (job.gang) return { ...nothing, change: gangChange(state, job) };
   const takers = [...state.workers.values()].filter(
     (worker) =>

@@ -1,4 +1,4 @@
-// Tells the tasks that run from the other attempts on workers: those that were sent ahead of a free slot (W8), those
+// Distinguishes running tasks from the other attempts on workers: those that were sent ahead of a free slot (W8), those
 // that sleep, and replicas. Every view counts with these functions, so that their numbers agree.
 
 import { taskState } from "../../protocol/model.ts";

@@ -70,7 +70,7 @@ export function stuckTasks(state: State, unhealthy: UnhealthyWorkers): readonly 
     .toSorted((a, b) => b.tasks - a.tasks || a.job.number - b.job.number);
 }
 
-/** The gangs of a class that are larger than the cluster or their limits. Smaller ones pass them. */
+/** The gangs of a class that are larger than the cluster or their limits. Smaller gangs overtake them. */
 function stuckGangs(state: State, own: TaskClass, room: number): StuckTasks | null {
   const jobs = [...jobsIn(own)];
   const stuck = jobs.filter((job) => isTooLarge(state, job, room));

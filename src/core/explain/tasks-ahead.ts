@@ -104,7 +104,7 @@ function leadOf({ priority, depth }: TaskClass, { spec }: Job): number {
   return priority - spec.priority || depth - (spec.childOf?.depth ?? 0);
 }
 
-/** The most tasks of `other` that go before the task which has `position` ready ones of its own job before it. */
+/** The maximum number of `other`'s tasks that precede the job's ready task at index `position`. */
 function ticketsBefore(other: Position, job: Job, position: number): number {
   const isOlder = other.number < job.number;
   if (job.ticket === 0) return isOlder ? Infinity : 0;
@@ -164,7 +164,7 @@ class Walk {
     onJob: (other: Position) => void,
   ): void {
     const visitJob = (other: Position) => other.number !== this.#job.number && onJob(other);
-    // A wait queue of inputs that may be batched together has only its first job in the other wait queues.
+    // Of a batch's wait queue, only the first job appears in the other wait queues, so visit the rest from there.
     const visitOther = (other: Position) => {
       const batched = this.#byBatchFront.get(other.number);
       return batched ? visitWhile(batched, isAhead, visitJob) : visitJob(other);

@@ -1,4 +1,4 @@
-// Says how much is left of a delay or a backoff, by the clock that comes first (T1).
+// Computes the time left in a delay or a backoff, by whichever clock ends it first (T1).
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
@@ -7,7 +7,7 @@ import type { Job, State } from "../state.ts";
 import { hasWallWaits } from "../masters/old-rules.ts";
 import { delayEndWall } from "../wall-waits.ts";
 
-/** Milliseconds, or "unconfirmed" if the wait is over by a wall clock that the leader does not believe yet. */
+/** Milliseconds, or "unconfirmed" if the wait is over by a wall clock that the leader does not trust yet. */
 export type WaitLeft = number | "unconfirmed";
 
 export function waitLeft(

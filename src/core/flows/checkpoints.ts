@@ -1,5 +1,6 @@
-// Places a task's children between its checkpoints. An interval is the number of checkpoints that the family has seen.
-// Only masters of 0.11.0 read the intervals, but they are part of the state whose digest the journal records.
+// Records between which checkpoints each of a task's children was submitted. An interval is the number of checkpoints
+// that the family has seen. Only masters of 0.11.0 read the intervals, but they are part of the state whose digest the
+// journal records.
 
 import { beginsIntervalsAtFirstChild, countsCheckpoints } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";

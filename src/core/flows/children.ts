@@ -54,9 +54,9 @@ function depthOf(state: State, job: Job): number {
 }
 
 /**
- * An invoked child that comes in parts starts only when it has all of them. So one that never gets them has had
- * no effects, and can be replaced (Q14). A child that runs again waits for its progress in the same way (F2).
- * `addChild` marks both with `ifClientGone`. A resumed map also waits for its earlier results (K17).
+ * An invoked child that is submitted in parts starts only when it has all of them. So a child whose parts never arrive
+ * has had no effects, and can be replaced (Q14). A child that runs again likewise waits for its earlier progress to be
+ * copied (F2). `addChild` marks both with `ifClientGone`. A resumed map also waits for its earlier results (K17).
  */
 export function awaitsInputs({ open, spec }: Job): boolean {
   if (!open || spec.ifClientGone !== "cancel") return false;
@@ -100,7 +100,7 @@ export function gangCannotWait({ id }: Job): Refusal {
   });
 }
 
-/** Two tasks that each keep what the other's child needs would wait forever (F6). */
+/** Two tasks would deadlock if each held a resource that the other's child needs (F6). */
 function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal | undefined {
   const needed = spec.childOf?.keeps ? contestedBy(spec) : undefined;
   if (needed === undefined) return undefined;
@@ -110,7 +110,7 @@ function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal
   });
 }
 
-/** A task that invokes a child gives up all that it holds when it is suspended, so only those above it count (Q6). */
+/** A task that invokes a child releases all its resources when it is suspended, so only its ancestors count (Q6). */
 function keeperFor(state: State, child: JobSpec, job: Job, task: number): string | undefined {
   return child.labels[stepLabel] === undefined
     ? keeperOf(state, job, task)
@@ -122,7 +122,7 @@ export function isHeldUpBy(child: Job, parent: Job): boolean {
   return contestedBy(child.spec) !== undefined && keptBy(parent.spec) !== undefined;
 }
 
-/** Says which task at or above this one keeps something, such as `4f2a/3 keeps key "db"`. */
+/** Names this task or the ancestor that holds a resource while it waits, such as `4f2a/3 keeps key "db"`. */
 function keeperOf(state: State, job: Job, task: number): string | undefined {
   const kept = keptBy(job.spec);
   if (kept !== undefined) return `Task ${job.id}/${task} keeps ${kept}`;
@@ -137,12 +137,12 @@ function keeperAbove(state: State, job: Job): string | undefined {
   return keeperOf(state, above, childOf.task);
 }
 
-/** An ordered key is not kept from descendants, because they run under it (F13). */
+/** An ordered key does not block descendants, because they run under it (F13). */
 function keptBy(spec: JobSettings): string | undefined {
   return unlendable(spec.concurrency?.hold ? { concurrency: null, needs: spec.needs } : spec);
 }
 
-/** What a child needs that a waiting task may keep. */
+/** A resource that the child needs, and that a waiting task may be holding. */
 function contestedBy(spec: JobSettings): string | undefined {
   const isOwn = spec.concurrency !== null && isMapKey(spec.concurrency.key);
   return unlendable(isOwn ? { concurrency: null, needs: spec.needs } : spec);

@@ -1,5 +1,5 @@
-// Each sleeping task keeps a process, so a worker takes only so many parents that are alike (F8). Tasks are alike
-// if they have the same class and run the same task. No other task is held back by them.
+// Each sleeping task keeps a process, so a worker accepts only a limited number of similar parents (F8). Tasks are
+// similar if they have the same class and run the same task. The limit does not affect any other task.
 
 import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import type { WorkerNumber } from "../../protocol/ids.ts";
@@ -33,14 +33,14 @@ export function asleepOn(state: State, job: Job, worker: WorkerNumber): number {
   return state.asleep.get(job.parentKey)?.get(worker) ?? 0;
 }
 
-/** Whether so many tasks like the job's sleep on the worker that it gets no more of them. */
+/** Whether the worker has reached its limit of sleeping tasks that are similar to the job's. */
 export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean {
   if (state.asleep.size === 0) return false;
   const count = asleepOn(state, job, worker.number);
   return count > 0 && count >= asleepMaxOn(job, worker);
 }
 
-/** Those that fill `asleepMax` slots, and no more once the slots need a quarter of the worker's memory. */
+/** The limit of similar sleeping tasks: enough to fill `asleepMax` slots, but at most a quarter of the worker's memory. */
 export function asleepMaxOn(job: Job, worker: Worker): number {
   if (worker.hosted) return limits.asleepMax * Math.max(1, permitsOf(worker.hosted, job).limit);
   const memory = memoryOf(job);
@@ -48,7 +48,7 @@ export function asleepMaxOn(job: Job, worker: Worker): number {
   return Math.min(asleepSlotsMax(worker.info.processesMax), Math.ceil(byMemory)) * perSlotOf(job);
 }
 
-/** Whether any worker has enough sleeping tasks like the job's. */
+/** Whether any worker has reached its limit of sleeping tasks that are similar to the job's. */
 export function isCrowded(state: State, job: Job): boolean {
   for (const [number, count] of state.asleep.get(job.parentKey) ?? []) {
     const worker = state.workers.get(number);

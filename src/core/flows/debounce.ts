@@ -35,7 +35,7 @@ export function isOverdue(now: Now, job: Job): boolean {
 /** Continues the series of the job that is replaced, if any, and shortens the delay to what is left of `delayMax`. */
 export function debounced(now: Now, spec: JobSpec, replaced: Job | undefined): JobSpec {
   const { delayMaxMs } = spec;
-  // An enqueue without the option passes the count on, so that it cannot reset the bound of the others.
+  // An enqueue without the option still propagates the elapsed time, so that it cannot reset the bound of the other jobs.
   if ((delayMaxMs ?? replaced?.spec.delayMaxMs ?? replaced?.spec.debouncedMs) === undefined)
     return spec;
   const debouncedMs = replaced ? seriesMs(now, replaced) : 0;

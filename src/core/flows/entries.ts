@@ -62,13 +62,13 @@ export interface HeldRetried {
   readonly first: number;
   readonly count: number;
 }
-/** A request that created no job was answered with this one, and so is every repeat of it (K8). */
+/** A request that created no job returned this existing job, and every repeat of that request returns it too (K8). */
 export interface KeyNoted {
   readonly kind: "keyNoted";
   readonly v: 1;
   readonly job: JobNumber;
   readonly key: RequestKey;
-  /** The job is somebody's earlier one with the same unique name (F10). */
+  /** The request was skipped in favor of this earlier job with the same unique name (F10). */
   readonly skipped: boolean;
 }
 

@@ -38,12 +38,15 @@ export interface Family {
   readonly waits: Set<JobNumber>;
   /** The attempt that had to start over, or 0 (F2). */
   startedOver: number;
-  /** Since level 11: the number of checkpoints, the attempt that saved the last, and their number when that began. */
+  /**
+   * Since level 11: the number of checkpoints, the attempt that saved the last one, and the count when that attempt
+   * began.
+   */
   checkpoints?: { readonly count: number; readonly attempt: number; readonly resumed: number };
 }
 
 export interface Child {
-  /** The hash of the body of its first submit. An inherited child has only its beginning. */
+  /** The hash of the body of its first submit. An inherited child has only a prefix of the hash. */
   readonly body: string;
   /** The submit left the job open, so its body does not cover all inputs. */
   readonly inParts: boolean;
@@ -62,7 +65,7 @@ export interface Child {
   readonly final?: JobId;
   /** A run outside the family that the latest claim has returned. */
   readonly reused?: JobNumber;
-  /** The later run that has taken its place. */
+  /** The later run that has replaced it. */
   readonly continuedBy?: JobNumber;
 }
 

@@ -1,4 +1,4 @@
-// Tells which tasks are held (F9). Such a task is in backoff, and its column `reason` says how it failed.
+// Identifies held tasks (F9). A held task is in the state `backoff`, and its column `reason` says how it failed.
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";

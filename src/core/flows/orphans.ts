@@ -1,8 +1,9 @@
-// Lets the children of ended tasks go. If the task did not succeed, they are cancelled first (F3). This follows
-// from the state alone, so the next leader finishes what one has begun.
+// Releases the children of ended tasks. If the task did not succeed, they are cancelled first (F3). This depends only on
+// the state, so a new leader finishes what the previous one began.
 //
-// Below a task with an undo, a child stays in its family until it has come to rest, so the undo only has to wait for
-// the family to go (Q18). That can take days, so nothing polls such a family: its children turn up in `state.rested`.
+// If any task above it has an undo, a child stays in its family until it is at rest, so the undo only has to wait for the
+// family to be removed (Q18). That can take days, so such a family is not polled: its children are added to
+// `state.rested`.
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";

@@ -1,5 +1,5 @@
-// Parts and closes that a task sends to a child. If it has claimed the child, they show whether the inputs are
-// really the same. The client cannot send its earlier parts again, so on a difference the attempt starts over (F2).
+// Handles the parts and the close that a task sends to a child. For a claimed child, they verify that the inputs are
+// really the same. The client cannot resend its earlier parts, so if they differ, the attempt starts over (F2).
 
 import { endReasons } from "../../protocol/model.ts";
 import { stopJob } from "../jobs/stop.ts";

@@ -100,7 +100,7 @@ export function endWait(state: State, job: Job, { family, child }: Wait, effects
   effects.push(lendEffect(job, family.task, false));
 }
 
-/** Called before an attempt ends or is cancelled. Its worker needs no order, because the attempt is going. */
+/** Called before an attempt ends or is cancelled. Its worker needs no wake order, because the attempt is ending. */
 export function stopWaiting(state: State, job: Job, task: number): void {
   const waits = job.flow?.families.get(task)?.waits;
   if (!waits || waits.size === 0) return;

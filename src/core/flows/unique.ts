@@ -12,8 +12,9 @@ import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
 const allScopesLevel = 12;
 
 /**
- * Gives a new job's name to its task, unless it has a scope. That is recorded, because a stored job without a scope
- * shares its name. The name of a schedule covers all of its runs, even if its task changes.
+ * Scopes a new job's unique name to its task, unless it already has a scope. The scope is stored explicitly, because a
+ * stored job without one shares its name across tasks. The name of a schedule covers all of its runs, even if its task
+ * changes.
  */
 export function withUniqueScope(state: State, spec: JobSpec): JobSpec {
   const { unique, uniqueScope, scheduled } = spec;
@@ -36,8 +37,8 @@ export function checkUniqueScope(
 }
 
 /**
- * Jobs of different tasks share a name only if neither keeps it to its task. Within one named task, any scope but that of
- * the submitter covers all jobs, so a deploy that changes the scope respects the earlier ones.
+ * Jobs of different tasks share a name only if neither scopes it to its task. Within one named task, every scope except
+ * "submitter" covers all jobs, so a deploy that changes the scope still respects the earlier jobs.
  */
 export function areNamesakes(a: JobSettings, b: JobSettings): boolean {
   if (a.unique === undefined || a.unique !== b.unique) return false;

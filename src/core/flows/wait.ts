@@ -1,4 +1,5 @@
-// A task says that it waits for a job. If the job is its child, it sleeps until the child has ended (F5, F7).
+// Handles a task's report that it is waiting for a job. If the job is its child, the task sleeps until the child has
+// ended (F5, F7).
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { isAsleep } from "./families.ts";

@@ -1,5 +1,5 @@
-// Keeps how the members of a round have ended (R5). The first member that does not succeed breaks the round,
-// and the others are told to stop (R6). A new leader repeats that order in its verdicts.
+// Records how the members of a round have ended (R5). The first member that does not succeed breaks the round, and the
+// others are ordered to stop (R6). A new leader repeats that order in its verdicts.
 
 import { endReasons, taskState } from "../../protocol/model.ts";
 import { storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";

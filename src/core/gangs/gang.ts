@@ -18,7 +18,7 @@ export interface Gang {
   ends: MemberEnd[];
   /** A member did not succeed, so the others have been told to stop. */
   isBroken: boolean;
-  /** The short rounds in a row that were nobody's fault. The pause after them grows. */
+  /** The number of consecutive short rounds that were not charged to any member. The backoff grows with it. */
   setbacks: number;
   /** The workers that are kept free for the gang. Null unless it is the one gang that reserves (R2). */
   reserved: readonly WorkerNumber[] | null;
@@ -114,7 +114,7 @@ export function createGangs(): Gangs {
   return { classes: new Set(), reserving: 0, justFreed: false };
 }
 
-/** Whatever wakes or ends some tasks of a gang does so to all of them. */
+/** Widens a range to the entire job if it is a gang, whose tasks always wake or end together. */
 export function wholeIfGang(
   job: { readonly gang?: Gang; readonly tasks: { readonly count: number } },
   first: number,

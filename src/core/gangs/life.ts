@@ -1,5 +1,5 @@
-// Keeps the record of a gang, and what is derived from it, in step with its job: when it reserves workers,
-// ends, or is loaded from a snapshot.
+// Keeps a gang's record and its derived data consistent with its job when it reserves workers, ends, or is loaded from a
+// snapshot.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { copyAs } from "../arrays.ts";

@@ -39,7 +39,7 @@ export function memberEnded(
 function codeOf(item: CheckedItem): number {
   if (isSuccess(item) || item.code === endReasons.startsOver.code) return item.code;
   if (item.code === endReasons.parked.code) return item.code;
-  // A verdict stops a member without saying that its round is over.
+  // A registration verdict cancels a member without giving `roundOver` as the reason.
   const { state, code } = endReason(item.code & ~storedBit);
   return state === "cancelled" ? endReasons.roundOver.code : code;
 }

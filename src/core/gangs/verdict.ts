@@ -1,5 +1,5 @@
-// Judges a round when nothing of it runs any more (R7). It cannot be judged sooner: when a machine dies, its
-// neighbours fail first, because their connections break.
+// Decides the outcome of a round once none of its members is running (R7). It cannot be decided sooner: when a machine
+// dies, the other members fail first, because their connections break.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
@@ -43,7 +43,7 @@ function judge(turn: Turn, job: Job): RoundVerdict {
   if (ends.every(isSuccess)) return { kind: "succeeded" };
   const poison = ends.find((end) => isPoison(job, end));
   if (poison) return failed({ ...poison, code: endReasons.poison.code });
-  // The builds that failed before the last one are no excuse (S14).
+  // If the environment has failed permanently, ignore the earlier failed builds, which would excuse the round (S14).
   const isUnbuilt = ends.some(({ code }) => code === endReasons.environmentFailed.code);
   const ignored = [
     endReasons.roundOver.code,
@@ -63,8 +63,9 @@ function judge(turn: Turn, job: Job): RoundVerdict {
 }
 
 /**
- * Deaths count for each rank, or a large gang would fail after the few that its many machines meet by chance.
- * They need not be on different workers, because a gang avoids those workers whenever it can (W9).
+ * Worker deaths are counted per rank. Otherwise a large gang would fail from the few deaths that occur by chance among
+ * its many machines. The deaths need not be on different workers, because a gang avoids those workers whenever it can
+ * (W9).
  */
 function isPoison(job: Job, { task, code }: MemberEnd): boolean {
   const deaths = job.deaths.get(task)?.length ?? 0;
@@ -81,8 +82,9 @@ function isBlameless(end: MemberEnd): boolean {
 }
 
 /**
- * The report of a neighbour can overtake that of the member that failed first. No neighbour makes a member run
- * out of memory, whereas a broken connection only says that something else went wrong.
+ * Ranks a failure by how unlikely it is to be the root cause, because another member's report can arrive before that of
+ * the member that failed first. Running out of memory is never caused by another member, whereas a broken connection is
+ * only a symptom.
  */
 function uncertaintyOf({ code, value }: MemberEnd): number {
   if (code === endReasons.outOfMemory.code || code === endReasons.environmentFailed.code) return 0;
@@ -99,7 +101,7 @@ function failed(cause: MemberEnd): RoundVerdict {
   return { kind: "failed", rank: cause.task, reason: reason.code, error };
 }
 
-/** The next round starts at once. Only if rounds keep breaking early does it wait, longer each time. */
+/** The next round starts immediately, unless rounds keep breaking early. Then the backoff grows each time. */
 function setback(turn: Turn, job: Job): RoundVerdict {
   const gang = gangOf(job);
   const lasted = gang.ends.some(({ micros }) => micros >= limits.restartsForgottenMs * 1_000);

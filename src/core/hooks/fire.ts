@@ -1,5 +1,5 @@
-// Makes the jobs of hooks. What waits is in the state, and one batch holds both the jobs and the entry that ends
-// the wait. So each occurrence gets one job, whoever leads (C6).
+// Creates the jobs of hooks. Pending occurrences are in the state, and one batch contains both the jobs and the entry
+// that removes their occurrences. So each occurrence gets exactly one job, even across a failover (C6).
 
 import type { JobId } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -80,12 +80,12 @@ const webhookSpec: JobSpec = {
   task: webhookTask,
   code: { kind: "webhook" },
   queue: hooksQueue,
-  // It passes the jobs of other hooks, and the reservations of tasks that wait for a cpu.
+  // It overtakes the jobs of other hooks, and the reservations of tasks that wait for a cpu.
   priority: 1_000,
   needs: {
     // It needs no cpu, so that an alarm does not wait for the tasks that it may be about.
     amounts: { memory: 192_000 },
-    // Workers have learned to call webhooks and to share slots in the same release.
+    // Webhooks and slot sharing were added in the same release, so this label selects the workers that support webhooks.
     required: { [sharingLabel.name]: sharingLabel.value },
     preferred: {},
   },
@@ -123,7 +123,7 @@ export function jobIdOf({ wall, state }: Turn): JobId {
   return (id ^ (id >> 31n)).toString(16).padStart(16, "0");
 }
 
-/** One call stands for all that waits (C8). */
+/** One webhook call covers all pending occurrences (C8). */
 function callOf({ name, waiting, more }: Hook, id: JobId): HookInput {
   const counts = { ...more };
   for (const { type } of waiting) counts[type] = (counts[type] ?? 0) + 1;
@@ -149,8 +149,8 @@ function submitOne(
 }
 
 /**
- * A hook from before a commit loss still creates its jobs, but as earlier ones, so that the acknowledgement lists them (X31).
- * A job about an alert is never held back, or nobody would hear of the loss itself.
+ * A hook from before a commit loss still creates its jobs, but they count as predating the loss, so that the
+ * acknowledgement lists them (X31). A job about an alert is never held back, or the loss itself would not be reported.
  */
 function triggerOf(state: State, { setWall }: Hook, { occurrences }: HookInput) {
   const [first] = occurrences;
@@ -181,7 +181,7 @@ export function applyHookFired(state: State, entry: HookFired, effects: Effect[]
 /** The `hook` of what a hook's job submits. No hook can have this name. */
 const descendant = ":descendant";
 
-/** Whatever an attempt of a hook's job submits fires no hook either, even if it is no child (C7). */
+/** A job that is submitted by a hook's job fires no hooks either, even if it is not a child (C7). */
 export function withHookOfSender(
   state: State,
   request: SubmitRequest & { readonly actor?: Actor | undefined },

@@ -18,7 +18,7 @@ export type HookTarget =
   /** Both are sealed. */
   | { readonly kind: "webhook"; readonly url: string; readonly secret: string | null };
 
-/** Something that has happened. It needs nothing else in the state, so its job may retire or be deleted. */
+/** An event that fires a hook. It refers to nothing else in the state, so its job may retire or be deleted. */
 export type Occurrence = { readonly type: HookEventType; readonly wall: number } & (
   | { readonly job: JobId; readonly task: string }
   | { readonly trouble: Omit<RecordedAlert, "facts"> }
@@ -37,7 +37,10 @@ export interface Hook {
   paused: string | null;
   /** The occurrences that have no job yet, oldest first. */
   readonly waiting: WaitingOccurrence[];
-  /** Those that had no room in `waiting`. A webhook reports their number, and for a task they are lost. */
+  /**
+   * The counts of occurrences that did not fit in `waiting`. A webhook reports these counts. For a task, the occurrences
+   * are lost.
+   */
   more: HookCounts;
   /** No job is made before this cluster time. */
   nextTime: number;
@@ -50,7 +53,7 @@ export interface Hook {
   failures: number;
 }
 
-/** The only input of a hook's job. A slot knows it by its first field, and asks for the rest (C9). */
+/** The only input of a hook's job. A slot recognizes it by its first field, and fetches the rest (C9). */
 export interface HookInput {
   readonly skeinHook: string;
   readonly occurrences: readonly Occurrence[];
@@ -73,12 +76,12 @@ export interface HookChanged<Key> {
   readonly key: Key | null;
 }
 
-/** The oldest occurrences of a hook have got their jobs, which stand before this entry in the same batch. */
+/** Jobs have been created for a hook's oldest occurrences. Their entries precede this one in the same batch. */
 export interface HookFired {
   readonly kind: "hookFired";
   readonly v: 1;
   readonly name: string;
-  /** One for each occurrence. A webhook's one job stands for all that waited. */
+  /** One job per occurrence, or for a webhook a single job that covers all pending occurrences. */
   readonly jobs: readonly JobId[];
   /** Why the next job could not be made. */
   readonly refused: string | null;

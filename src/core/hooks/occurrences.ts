@@ -1,5 +1,5 @@
-// Notes what hooks must be told, while the entry that ends a job or sets an alert is applied (C6). It also keeps
-// hooks from firing each other (C7).
+// Records occurrences for hooks while the entry that ends a job or sets an alert is applied (C6). It also prevents hooks
+// from firing each other (C7).
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
@@ -23,7 +23,7 @@ export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
   if (hook !== undefined) return countFailure(state.hooks.get(hook), task, ended);
   if (serves || queue === drillQueue || isLeftToParent(state, job)) return;
   const type = `job.${ended}` as const;
-  // Whoever watches a task's failures must hear of a failed undo. Its success would pass for the task's.
+  // A hook on a task's failures also fires for a failed undo. A successful undo would be mistaken for the task's success.
   const watched = (ended === "failed" && undoneName(task)) || task;
   for (const one of state.hooks.values()) {
     const { on, tasks, target } = one.settings;
@@ -67,7 +67,7 @@ export function noteAlertForHooks(state: State, entry: AlertSet): void {
   }
 }
 
-/** A task that others submit too is not the hooks' own, so its alerts are told. */
+/** A task that is also submitted outside hooks is not exclusive to them, so its alerts do fire hooks. */
 function isTaskOfHooks({ hooks, kinds }: State, task: string): boolean {
   if ([...hooks.values()].some((hook) => taskOf(hook) === task)) return true;
   const own = [...kinds.byNumber.values()].filter(({ spec }) => spec.task === task);

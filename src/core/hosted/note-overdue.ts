@@ -18,7 +18,10 @@ export interface NoteOverdueRequest {
   readonly attempts: readonly AttemptName[];
 }
 
-/** Below the entry's level, the attempt keeps its permit too. The worker repeats its list, so a later request frees it. */
+/**
+ * Below the entry's feature level, the attempt keeps its permit. The worker repeats its list, so a later request frees
+ * it.
+ */
 export function noteOverdue(turn: Turn, request: NoteOverdueRequest): Answer {
   const { state } = turn;
   const worker = state.workers.get(request.worker);

@@ -3,7 +3,7 @@
 // The first loss of a hosted worker is free, and the second makes its running tasks suspects. A worker runs one suspect
 // at a time, beside its ordinary tasks. Each further loss therefore counts against one suspect, until that is poison.
 //
-// A new worker first runs only ordinary tasks. Otherwise a backlog of tasks that crash it would take the suspects along.
+// A new worker first runs only ordinary tasks. Otherwise crashes caused by the backlog would count against the suspects.
 //
 // The cause of a loss may still be an ordinary task that ran beside the suspect. Such a task remembers the suspect. If
 // it is lost again with no other suspect running, the losses that they shared no longer count against the suspect.

@@ -61,7 +61,7 @@ function checkChange({ id, spec, tasks }: Job): Refusal | undefined {
     const hint = "Cancel it and submit it again, or submit it with a `unique` name.";
     return refuse("conflict", `Job ${id} is not a named job, so it cannot be changed.`, { hint });
   }
-  // What a worker holds is booked by the job's kind.
+  // An attempt's resources are booked by the job's kind, so the kind cannot change while a worker has the job.
   if ((tasks.counts[taskState.assigned] ?? 0) + tasks.terminating === 0) return undefined;
   const hint = "Wait for its attempt to end, or cancel it.";
   return refuse("conflict", `Job ${id} is running, so it cannot be changed.`, { hint });

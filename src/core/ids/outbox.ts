@@ -14,7 +14,7 @@ export function receiptFor(state: State, row: string, index: number): RequestKey
   return { kind: "client", client: outboxClient, n, fingerprint: row };
 }
 
-/** The rows that have made jobs lately. All those of the last round are among them. */
+/** The rows that have recently created jobs, including all those of the last round. */
 export function receivedRows(state: State): string[] {
   const receipts = state.clients.get(outboxClient)?.recent.values() ?? [];
   return Array.from(receipts, ({ fingerprint }) => fingerprint);

@@ -1,5 +1,5 @@
-// Ties a request's key to the job that its first try has found under a caller's id (I11), or to another number
-// that all its tries must share (K16).
+// Pins a request's key to the job that its first try found under a caller's id (I11), or to another number that all its
+// tries must share (K16).
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -17,7 +17,7 @@ export interface PinKeyRequest {
   readonly needsRoom?: boolean;
 }
 
-/** Makes a change in the batch of its pin. If the key stands for another job, it only answers that job. */
+/** Makes a change in the same batch as its pin. If the key is pinned to another job, it only returns that job. */
 export function whenPinned(
   turn: Turn,
   { pin: key, job }: { readonly pin?: RequestKey | undefined; readonly job: JobNumber },
@@ -27,7 +27,7 @@ export function whenPinned(
   return pinned && !(pinned.ok && pinned.job === job) ? pinned : change();
 }
 
-/** Answers the job that the key stands for. */
+/** Returns the job that the key is pinned to. */
 export function pinKey(turn: Turn, request: PinKeyRequest): Answer<{ job: JobNumber }> {
   const { key, job, needsRoom } = request;
   const known = findKey(turn.state, key);

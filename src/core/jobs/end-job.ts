@@ -152,7 +152,7 @@ export function noteSettling(state: State, job: Job | undefined): void {
   if (!job || job.ended === "") return;
   if (job.ended !== "succeeded" || isLinked(job)) {
     trackEnded(state, job);
-    // Those above come first, because they have usually ended earlier, and jobs retire in this order.
+    // Ancestors come first, because they have usually ended earlier, and jobs retire in this order.
     noteSettling(state, jobAbove(state, job.spec));
   }
   noteRetirable(state, job);

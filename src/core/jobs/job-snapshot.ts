@@ -1,5 +1,5 @@
-// Converts a job to plain data and back. A state may hold millions of small jobs that only wait, so each of
-// those is one short row. A suspended one has a second row, about its past. Any other job is an object with all its fields.
+// Converts a job to plain data and back. A state may hold millions of small waiting jobs, so each of those is one short
+// row. A suspended job has a second row with its history. Any other job is an object with all its fields.
 
 import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { copyAs } from "../arrays.ts";
@@ -39,7 +39,7 @@ type DormantRow = readonly [
   versionRank?: number, hasOnce?: 1,
 ];
 
-/** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
+/** The fields that `newJob` derives, and that a snapshot does not store directly. */
 const derived = new Set<string>([
   "kind",
   "labels",
@@ -96,7 +96,7 @@ export function encodeJob(job: Job): Plain {
   return plain(stored);
 }
 
-/** Whether the job is still as its submit made it, so that a row says all about it. */
+/** Whether the job is unchanged since its submit, so that one row describes it completely. */
 function fitsInRow(job: Job): boolean {
   if (!isSimple(job) || typeof job.parts[0]?.bytes !== "string") return false;
   return job.wakeTime === job.createdTime + job.delayMs;

@@ -1,5 +1,5 @@
-// Bounds the memory of the keys that stand for single requests (K16). Each stays for an hour, so a steady flow of them
-// would otherwise fill the state and lock out all new jobs.
+// Bounds the memory of per-request idempotency keys (K16). Each is kept for an hour, so a steady flow of them would
+// otherwise fill the state and lock out all new jobs.
 
 import { limits } from "../../protocol/limits.ts";
 import { memoryUse } from "../footprint.ts";

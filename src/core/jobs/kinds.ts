@@ -1,5 +1,5 @@
-// A kind is what many jobs have in common: their spec without its own fields. The state holds each kind once
-// (kind-table.ts), and measures how long its tasks run. Users never meet the word.
+// A kind is what many jobs have in common: their spec without the per-job fields. The state holds each kind once
+// (kind-table.ts), and measures how long its tasks run. The term is internal, and never shown to users.
 
 import type { JobSpec, Labels } from "../../protocol/model.ts";
 import { fieldNames } from "../../protocol/model/job-fields.ts";

@@ -84,7 +84,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
   return isSuspended(job, task) ? "suspended" : "retrying";
 }
 
-/** Of several tasks, the one that is furthest along decides. */
+/** The phase of a job with several tasks is that of its most advanced task. */
 function indexOf(job: ScannedJob): number {
   if (isPacked(job)) return jobPhases.indexOf(job.phase);
   const { counts } = job.tasks;

@@ -1,4 +1,4 @@
-// The own fields that most jobs lack. A job that has none uses its kind's settings as they are.
+// The per-job fields that most jobs lack. A job that has none uses its kind's settings unchanged.
 
 import type { JobSpec } from "../../protocol/model.ts";
 import { fieldNames, type NameInScope } from "../../protocol/model/job-fields.ts";

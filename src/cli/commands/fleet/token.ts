@@ -192,7 +192,8 @@ function defineRevoke(revoke: Command, cli: Cli): void {
     if (options.json) cli.json(ended);
     else sayRevoked(ended, cli);
     await warnOfOtherAppTokens(ended, client, cli);
-    // A token may have been stolen, so it is revoked even then. The check fails if it was the caller's own.
+    // The token may have been stolen, so it is revoked even if its worker has the last copy of some data. This check
+    // fails if the caller has revoked its own token.
     const isWorker = ended.ended.some(({ role, invitation }) => role === "worker" && !invitation);
     if (isWorker && (await hasLastCopies(client, name).catch(() => false))) {
       const what = `Worker ${name} may have the last copy of data that is still needed. Keep its disk.`;
