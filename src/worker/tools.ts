@@ -5,7 +5,7 @@ import { delimiter, isAbsolute, join } from "node:path";
 import { toolPrograms, type Tool } from "../protocol/compute/tools.ts";
 
 export function findTools(path = ""): Tool[] {
-  // A build has another working folder, so a relative entry would not serve it.
+  // A build has a different working directory, so a relative PATH entry would not work there.
   const folders = path.split(delimiter).filter((folder) => isAbsolute(folder));
   const has = (program: string) => folders.some((folder) => isProgram(join(folder, program)));
   // Object.keys loses the type of the keys.

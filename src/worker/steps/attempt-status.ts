@@ -1,4 +1,4 @@
-// How far an attempt is on its way to an end. Nothing here is ever reverted.
+// Tracks an attempt's progress toward its end. No state change here is ever reverted.
 
 import { filterRejections } from "../../lib/filter-rejections.ts";
 import { isInstance } from "../../lib/untrusted.ts";
@@ -9,7 +9,7 @@ import type { Failure, FunctionEnd } from "./step-port.ts";
 import { finalIfLasting } from "./step-values.ts";
 
 interface StatusListener {
-  /** `first` is set for the failure that counts. Its `cause` is the step that has thrown. */
+  /** `first` is set only for the first failure, which is the one that counts. Its `cause` is the step that threw. */
   readonly onFailure: (first: { readonly cause: Call | undefined } | undefined) => void;
   readonly onHalt: (halt: Halt) => void;
 }
@@ -51,7 +51,7 @@ export class AttemptStatus {
     return this.#isAborted || isAttemptOver(this.#failure?.error);
   }
 
-  /** The attempt has ended without its function, as by a suspension. No open call settles (Q5). */
+  /** The attempt has ended although its function has not, as in a suspension. No open call settles (Q5). */
   get isHalted(): boolean {
     return this.#isHalted;
   }
@@ -84,8 +84,8 @@ export class AttemptStatus {
   }
 
   /**
-   * Call this when a call is rejected with the failure. A branch may not be awaited yet, and a refusal must not end
-   * the process through it: a bad deploy would otherwise crash its workers until its jobs have failed as poison.
+   * Call this when a call is rejected with the failure. A branch may not be awaited yet, and its unhandled rejection
+   * must not end the process: a bad deploy would otherwise crash its workers until its jobs have failed as poison.
    */
   excuseRejections(refusal = this.#refusal): void {
     if (refusal) void filterRejections((error) => error === refusal);

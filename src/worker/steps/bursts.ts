@@ -1,4 +1,4 @@
-// Tells whether Skein has resumed a task's function, or something else has (Q10).
+// Detects whether a task's function was resumed by Skein or by something else (Q10).
 //
 // A burst is what the function does until it yields to the event loop. Skein opens one when it starts the function, and
 // when it settles one of its own promises. A replay can repeat exactly those, so a workflow may make calls only in a burst.
@@ -7,7 +7,10 @@ import { nextTick } from "node:process";
 import { currentScope } from "./call-scope.ts";
 
 export interface Burst {
-  /** The key of the call whose outcome has opened it. It is empty at the start, and undefined after a request. */
+  /**
+   * The key of the call whose outcome opened the burst. It is empty at the function's start, and undefined after a
+   * request.
+   */
   readonly cause: string | undefined;
 }
 
@@ -71,7 +74,7 @@ export class Bursts {
     this.#burst = burst;
   }
 
-  /** Lets the function make calls after this request, provided that it may make them now. */
+  /** Lets the function make calls after this request settles, provided that it may make calls now. */
   track<T>(request: Promise<T>): Promise<T> {
     if (this.isInsideCall) return request;
     const isInBurst = this.current !== undefined;

@@ -66,18 +66,18 @@ export class CallLoop {
   readonly #idle: IdleAttempt;
   /** The name of the call whose outcome the function has last received. */
   lastDelivered: string | undefined;
-  /** No call may begin before the errors that the function has continued past are marked. */
+  /** No call may begin until the errors that the function has continued past are marked as final. */
   #marking: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
   #hasCalls = false;
   #hasCheckedInput = false;
-  /** The attempt has halted because it began with another input than the recorded one. */
+  /** The attempt has halted because it began with an input that differs from the recorded one. */
   #isRestarting = false;
   #isSettling = false;
   #isDraining = false;
   /** A turn has passed since the failure, so a further call does not come directly from a `catch`. */
   #hasReactedToFailure = false;
-  /** The abort was the attempt's first failure, and found no call unsettled. */
+  /** The abort was the attempt's first failure, and all calls had settled by then. */
   #wasIdleAtAbort = false;
 
   constructor(host: StepHost) {
@@ -95,7 +95,7 @@ export class CallLoop {
     }));
     const replay = (this.replay = new Replay(host, log, calls));
     const errors = (this.errors = new StepErrors(host.errors, (error) => {
-      // Listeners look at errors too, once the function has ended.
+      // Event listeners also inspect errors after the function has ended, which must not park the job.
       if (!status.end) status.refuse(error);
     }));
     const backoffs = (this.backoffs = new StepBackoffs(host, log, calls));
@@ -182,7 +182,10 @@ export class CallLoop {
     return this.#unrecorded.add(act);
   }
 
-  /** Handles an error of Skein's own. An invalid call on the way through the history comes from a deploy, so it fails no job. */
+  /**
+   * Handles an error of Skein's own. An invalid call during a replay is caused by a deploy, so it parks the job instead
+   * of failing it.
+   */
   onError(error: unknown): void {
     const isReplaying = this.replay.history ? this.replay.isPending : this.#host.hasHistory;
     const isInvalid = isInstance(error, SkeinError) && error.code === "invalid";
@@ -208,7 +211,7 @@ export class CallLoop {
     return recording;
   }
 
-  /** Any call that follows an error makes that error final, so that a retry of the job meets it too (Q3). */
+  /** Any call that follows an error makes that error final, so that a retry of the job gets the same error (Q3). */
   markErrors(): Promise<void> | undefined {
     const isGoing = this.#hasCalls && !this.status.failure && !this.status.isHalted;
     if (!isGoing || !this.errors.hasUnmarked) return undefined;
@@ -228,7 +231,7 @@ export class CallLoop {
     this.turns.soon();
   }
 
-  /** Whether the attempt's failure is an abort that has cut nothing short. */
+  /** Whether the attempt's failure is an abort that interrupted nothing. */
   get hasMissedAbort(): boolean {
     const isAccountedFor = this.replay.history?.isAccountedFor ?? !this.#host.hasHistory;
     return this.#wasIdleAtAbort && isAccountedFor;
@@ -381,7 +384,10 @@ export class CallLoop {
     if (this.calls.remove(call)) call.resolve(verdict);
   }
 
-  /** Gives a call the value that a deploy has declared for it. It needs no record, as every replay finds it in this position. */
+  /**
+   * Gives a call the value that a deploy has declared for it. It needs no record, because every replay reaches it at
+   * the same position.
+   */
   #skip(call: Call): boolean {
     const skipped = this.replay.skipOf(call);
     if (!skipped || !this.calls.remove(call)) return false;
@@ -399,8 +405,9 @@ export class CallLoop {
   }
 
   /**
-   * The job has continued without this call, because it was removed or stuck in a foreign await. Its outcome could now win
-   * a race that was decided meanwhile, so it counts as inserted, and as new until something follows from it.
+   * An earlier attempt continued without this call, because it was removed or stuck in a foreign await. Its outcome
+   * could now win a race that has since been decided. So it is treated as an inserted call, and its outcome is ordered
+   * last unless a recorded call has followed from it.
    */
   #takeBack(call: Call): void {
     call.isInserted = true;
@@ -509,7 +516,7 @@ export class CallLoop {
   #resume({ call, n, isEarly }: EndedCall): void {
     const { type } = call.request;
     this.lastDelivered = call.name;
-    // A deploy has reordered this call, so its record does not tell when the calls that follow it were made.
+    // A deploy has reordered this call, so its record does not show when the calls that follow it were made.
     const isOutOfOrder = !isEarly && n < this.recorder.delivered;
     this.#host.bursts.open({ cause: isOutOfOrder ? undefined : call.key });
     if (isEarly) return;

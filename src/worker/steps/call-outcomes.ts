@@ -51,7 +51,7 @@ export class CallOutcomes {
     const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
     const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
     if (stopped && stopped.type !== "value") {
-      // Null would say that a `once` step has had no effect, which only a withdrawal shows.
+      // Returning null would claim that a `once` step had no effect, which only a withdrawal proves.
       if (this.#hasStartWithin(name)) return { errorOf: () => texts.stoppedUnknown(name) };
       if (log.note("timedOut", name)) return { errorOf: () => texts.stoppedAfterTimeout(name) };
       return { value: null };

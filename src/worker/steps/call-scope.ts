@@ -1,4 +1,4 @@
-// Tells whether the code that is being executed was started by the function of a step or of `ctx.unrecorded`.
+// Detects whether the current code was started by the function of a step or of `ctx.unrecorded`.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import { awaitable } from "../outcomes/returned-value.ts";
@@ -19,7 +19,7 @@ export interface StepOrigin {
 }
 
 interface Store {
-  /** What a function leaves behind keeps its context, so the scope is removed when the function ends. */
+  /** Code that a function leaves running keeps its async context, so the scope is cleared when the function ends. */
   scope: CallScope | undefined;
   readonly origin: StepOrigin | undefined;
 }

@@ -10,17 +10,17 @@ export class CallTable {
   readonly #waiting = new Set<Call>();
   /** All unsettled calls, except for those in `begun`. */
   readonly waiting: ReadonlySet<Call> = this.#waiting;
-  /** How many of them are in each state. */
+  /** The number of waiting calls in each state. */
   #counts = noCalls();
   #ranks = 0;
-  /** The open ones among them, without a parent and with one. */
+  /** The open calls, in one queue for outermost calls and one for nested calls. */
   readonly #outer: OutcomeQueue;
   readonly #nested: OutcomeQueue;
-  /** The outermost steps in the order in which they were made, from the first one that has not been open. */
+  /** The outermost steps in call order, starting with the first that has not reached the state "open". */
   #steps: Call[] = [];
   /** The steps whose try has begun, and is not recorded yet. */
   readonly begun = new Set<Call>();
-  /** Those of them whose functions are running. */
+  /** The steps in `begun` whose functions are running. */
   readonly running = new Set<Call>();
   /** The names that `ctx.stopWaiting` was called with. A step among them gets no further try. */
   readonly stopped = new Set<string>();
@@ -79,7 +79,10 @@ export class CallTable {
     return [...this.waiting, ...this.begun].filter(isOutermost);
   }
 
-  /** The first two of those. If there are more, all have been marked as concurrent, and a new call need not visit them. */
+  /**
+   * The first two outermost calls. If there are more, all are already marked as concurrent, and a new call need not
+   * visit them.
+   */
   get firstOutermost(): Call[] {
     const found: Call[] = [];
     if (this.waiting.size + this.begun.size === 0) return found;
@@ -88,7 +91,9 @@ export class CallTable {
     return found;
   }
 
-  /** Whether an outermost step without a record may have been made before an outcome that has preceded this call. */
+  /**
+   * Whether an unrecorded outermost step may have been called before an outcome that was delivered before this call.
+   */
   mayHaveUnrecordedBefore({ settledBefore }: Call): boolean {
     this.#dropRecordedSteps();
     return (this.#steps[0]?.settledBefore ?? Infinity) < settledBefore;
@@ -137,7 +142,10 @@ export class CallTable {
     return [...this.waiting, ...this.begun].filter(({ isInserted }) => isInserted);
   }
 
-  /** A poll can bring a call's record before that call's own request completes. */
+  /**
+   * Whether a call that is still beginning has an earlier record. A poll can return a call's record before that call's
+   * own request completes.
+   */
   isOvertaken({ n }: EndedCall): boolean {
     if (this.#counts.new + this.begun.size === 0) return false;
     const isEarlier = ({ state, request, name }: Call) =>

@@ -10,7 +10,7 @@ export function isListed(patterns: readonly string[] | undefined, name: string):
   return patterns?.some((pattern) => suffixOf(pattern, name) !== undefined) === true;
 }
 
-/** The value that a job gets for a new call which it is already past. */
+/** The value that a job gets for a newly added call, if the job is already past that call's position. */
 export function skippedValue(
   changes: TaskChanges | undefined,
   name: string,
@@ -33,8 +33,8 @@ function translate(name: string, from: string, to: string): string | undefined {
 }
 
 /**
- * A job keeps the names with which it began, so that a step that was cut off without a record keeps its key too. A job
- * that begins under a declaration says so in a note, before its first call.
+ * A job keeps the call names with which it began, so that even a step that was interrupted without a record keeps its
+ * key. A job that begins after a rename was declared records that in a note, before its first call.
  */
 export class Renames {
   readonly #declared: readonly (readonly [former: string, current: string])[];

@@ -1,5 +1,5 @@
-// Gives a rebuilt error its class. A record has only the names of classes, and a replay cannot look those up, so each
-// class that the task has not declared gets a stub until an `instanceof` presents the real one.
+// Restores the class of a rebuilt error. A record has only the names of classes, and a replay cannot look those up. So
+// each class that the task has not declared gets a stub, until an `instanceof` test reveals the real class.
 //
 // The first run gets the same stubs. It consults the real classes only where a replay would be refused, so the two
 // cannot differ silently (Q3).
@@ -14,15 +14,15 @@ export type ErrorClass = abstract new (...parameters: never[]) => unknown;
 export interface ClassFacts {
   /** Its methods and getters. */
   readonly members?: readonly string[];
-  /** Its position among the known classes of its name. Beyond the last, it is none of them. */
+  /** Its index among the known classes with the same name. An index past the end means that it is none of them. */
   readonly rank?: number;
-  /** An `instanceof` does not present it, because it does not inherit from `Error` with `extends`. */
+  /** An `instanceof` test does not reveal this class, because it does not inherit from `Error` with `extends`. */
   isOpaque?: true;
   /** The digests of its source and of the other classes of its name that the first run tested for. */
   namesakes?: { readonly own: string; readonly others: readonly string[] };
 }
 
-/** A value's class and those above it. A plain object has none. */
+/** A value's class and its superclasses. A plain object has none. */
 export interface Ancestry {
   readonly classes: readonly string[];
   /** One for each class. Absent in records of 0.11.0, and for an object that is neither an error nor thrown. */
@@ -61,7 +61,7 @@ const stubChains = new WeakMap<object, StubChain>();
 let isHooked = false;
 let isQuiet = false;
 
-/** Runs code that looks at errors without deciding a branch. */
+/** Runs code that inspects errors without affecting the task's control flow. */
 export function quietly<T>(act: () => T): T {
   const before = isQuiet;
   isQuiet = true;
@@ -121,7 +121,7 @@ export function ancestryOf(value: object, declared: readonly ErrorClass[]): Ance
   return { classes, facts };
 }
 
-/** Notes the classes that would not recognize `replayed()`, a copy that knows only what the record says. */
+/** Marks the classes that would not recognize `replayed()`, a copy of the error that is built from the record alone. */
 export function findOpaque({ classes, facts = [] }: Ancestry, replayed: () => unknown): void {
   for (const [level, prototype] of livePrototypes.get(classes)?.entries() ?? []) {
     const own = facts[level];
@@ -140,7 +140,10 @@ function digestOf(kind: unknown): string {
   return createHash("sha256").update(source).digest("base64url").slice(0, 8);
 }
 
-/** Tells a class from its namesakes by its source. Returns undefined if that is the same as theirs, or has changed. */
+/**
+ * Distinguishes a class from others of the same name by its source. Returns undefined if the source equals theirs, or
+ * has changed.
+ */
 function hasSource(kind: ErrorClass, { namesakes }: ClassFacts): boolean | undefined {
   if (!namesakes) return true;
   const digest = digestOf(kind);
@@ -159,7 +162,7 @@ export function emptyInstance(
     const own = facts?.[level] ?? {};
     const kinds = knownAs(name, options.declared);
     if (own.rank !== undefined) return kinds[own.rank];
-    // Zod's `ZodError` is not an error, unlike the namesake that it throws.
+    // Zod's `ZodError` does not extend `Error`, unlike the class of the same name that Zod throws.
     const fits = (kind: ErrorClass) => !error || kind === Error || kind.prototype instanceof Error;
     return kinds.findLast((kind) => fits(kind) && hasSource(kind, own) !== false);
   });
@@ -174,7 +177,9 @@ export function emptyInstance(
   return made;
 }
 
-/** Every class that extends `Error` inherits this method, which is told the class that an `instanceof` tests for. */
+/**
+ * Hooks `Symbol.hasInstance`, which every subclass of `Error` inherits, to learn which class an `instanceof` tests for.
+ */
 function hookInstanceOf(): void {
   // It may be that of another copy of Skein.
   const usual = Error[Symbol.hasInstance];
@@ -281,7 +286,7 @@ class StubChain {
     });
   }
 
-  /** Any other `instanceof` walks the prototypes without saying which class it is looking for. */
+  /** An `instanceof` that bypasses the hook walks the prototype chain without revealing which class it tests for. */
   #tripwire(level: number, above: object): object {
     let isListed = false;
     return new Proxy<object>(Object.create(above), {

@@ -173,7 +173,10 @@ function marksOf(value: object, isError: boolean): string[] {
     .flatMap((key) => Symbol.keyFor(key) ?? []);
 }
 
-/** `instanceof ZodError` reads this private field. The class is the user's, so a replay has no other way to pass. */
+/**
+ * `instanceof ZodError` reads this private field. The class is the user's, so a rebuilt error has no other way to pass
+ * that test.
+ */
 function zodTraitsOf(error: object): string[] | undefined {
   const traits = fieldOf(Object.getOwnPropertyDescriptor(error, "_zod")?.value, "traits");
   return traits instanceof Set ? Array.from(traits, String) : undefined;

@@ -1,16 +1,19 @@
 // The calls that earlier attempts have recorded, and that a replay has not accounted for yet (Q35).
 //
-// A replay accounts for a call by making it, or by passing it. A missing call may have been removed. But it may also have
-// been renamed, or its branch may be stuck in a foreign await, and then whatever began would be wrong. So a call is passed
-// only when it is due, and with one of these proofs:
+// A replay accounts for a recorded call by making it again, or by passing it, which means skipping over it. A missing
+// call may have been removed. But it may also have been renamed, or its branch may be stuck in a foreign await, and
+// then it would be wrong to begin any new call. So a call is passed only when it is due, and only with one of these
+// proofs:
 //
-// - The replay has repeated, in its place, a call that followed from it, so its own branch has continued without it.
-// - The replay has repeated a later call that was made beside no other, so all branches had ended by then.
-// - No missing call followed from it, so it has decided no race, and the replay has come to a call or an outcome that was
-//   recorded later. That is only a guess, so it is noted, and later replays order the call after that point.
+// - The replay has repeated, at the missing call's position, a call that originally followed from it. So the missing
+//   call's own branch has continued without it.
+// - The replay has repeated a later call that was concurrent with no other, so all branches had ended by then.
+// - No missing call followed from it, so it decided no race, and the replay has reached a call or an outcome that was
+//   recorded later. This is only a guess, so it is recorded in a note, and later replays order the call after that
+//   point.
 //
-// A new call may be the missing one under another name. It rules out the last two proofs, and also the first if it is
-// made in the same place.
+// A new call may be the missing call under another name. So a new call rules out the last two proofs, and also the
+// first if it is made at the same position.
 
 import { countedStepTypes, type CallFacts, type StepRecord } from "../../protocol/model/steps.ts";
 import { isOfEarlierRelease } from "./code-digest.ts";
@@ -23,7 +26,10 @@ export interface RecordedCall {
   /** The number of its first record. */
   readonly n: number;
   readonly facts: CallFacts;
-  /** The function made it before it received any outcome beyond this position, and not before the one at `earliest`. */
+  /**
+   * Bounds on when the function made the call: after the outcome at position `earliest`, and before any outcome beyond
+   * position `latest`.
+   */
   readonly latest: number;
   readonly earliest: number;
   /** It began during a replay, because a deploy has declared it as added. */
@@ -36,7 +42,7 @@ interface Entry extends RecordedCall {
   cause: Entry | undefined;
   isMissing: boolean;
   isMade: boolean;
-  /** How many of the calls that have followed from it the replay has not repeated. */
+  /** The number of calls that followed from this one, and that the replay has not repeated yet. */
   followers: number;
 }
 
@@ -52,7 +58,9 @@ export class History {
   #followed: ReadonlySet<string | undefined> | undefined;
   /** The keys of the calls whose own branch has continued without them. */
   readonly #continued = new Set<string>();
-  /** The latest position at which a repeated call was made, and one that was made beside no other. */
+  /**
+   * The latest position at which a repeated call was made, and the latest for a call that was concurrent with no other.
+   */
   #reached = -1;
   #reachedAlone = -1;
   readonly #outrun: RecordedCall[] = [];
@@ -101,7 +109,7 @@ export class History {
     return first !== undefined && isOfEarlierRelease(first.facts.code);
   }
 
-  /** Whether a missing call is from a run on an earlier release that has awaited something between its calls. */
+  /** Whether a missing call was recorded by an earlier release, in a run that had foreign awaits between its calls. */
   get hasForeignAwaits(): boolean {
     return this.#hadForeignAwaits && this.predatesEffects;
   }
@@ -133,7 +141,8 @@ export class History {
       cause = this.#recorded.get(cause)?.facts.cause
     )
       skipped.add(cause);
-    // A limiter lets one branch's outcome cause the call of another, which proves nothing about the first.
+    // With a limiter, one branch's outcome can cause a call in another branch, which proves nothing about the first
+    // branch.
     const isElsewhere =
       cause !== undefined && cause !== now && this.#recorded.get(now ?? "")?.isInserted === false;
     if (!isElsewhere) for (const one of skipped) this.#continued.add(one);
@@ -155,8 +164,9 @@ export class History {
   }
 
   /**
-   * Passes what it can of the calls that were made before the next outcome, or of all if there is none. `fresh` are the new
-   * calls that wait. `isIdle` says that the function will make no further call before that outcome.
+   * Passes the missing calls that have a proof, among those made before the next outcome, or among all if there is no
+   * next outcome. `fresh` are the new calls that are waiting. `isIdle` means that the function will make no further
+   * call before that outcome.
    */
   pass(next: number | undefined, fresh: readonly Pick<Call, "cause">[], isIdle: boolean): void {
     for (const call of this.#dueBefore(next ?? Infinity)) {
@@ -165,7 +175,7 @@ export class History {
         if (fresh.every(({ cause }) => cause !== facts.cause)) this.#accountFor(call);
       } else if (isIdle && fresh.length === 0) {
         const later = call.followers > 0 ? -1 : (next ?? this.#reached);
-        // Older code does not make an inserted call, and makes the next one in its place.
+        // After a rollback, the older code omits an inserted call, and makes the following call at its position.
         if (latest < this.#reachedAlone || (isInserted && latest <= later)) this.#accountFor(call);
         else if (n <= later && this.#accountFor(call)) this.#outrun.push(call);
       }
@@ -184,13 +194,16 @@ export class History {
     return this.#followed.has(key);
   }
 
-  /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */
+  /**
+   * A function that resumes from a checkpoint skips the calls before it. If the checkpoint has no note, all recorded
+   * calls precede it.
+   */
   passCheckpoint(note: NumberedRecord | undefined): void {
     for (const call of this.#required)
       if (!note || call.n < note.n || call.name === note.call?.parent) this.#accountFor(call);
   }
 
-  /** It is lazy, so a call becomes due as soon as its cause is passed. */
+  /** This is lazy, so that a call becomes due as soon as its cause is passed. */
   *#dueBefore(position: number): Generator<Entry> {
     for (let at = this.#first; ; at++) {
       const call = this.#required[at];
@@ -242,7 +255,7 @@ export class History {
 }
 
 function callTypeOf({ type, value, call }: StepRecord): CallType | undefined {
-  // This is all that the retry of a job inherits of an unfinished invoke.
+  // This record is all that the retry of a job inherits from an unfinished invoke.
   if (type === "invoked") return call?.code && !call.submit ? "child" : undefined;
   // A manual retry has only kept what this step returned.
   if (call?.unusable !== undefined && !call.code) return undefined;

@@ -14,7 +14,7 @@ export interface EndedCall {
 export class OutcomeQueue {
   readonly #log: StepLog;
   readonly #waiting: ReadonlySet<Call>;
-  /** The calls whose records have not been looked for, and those that had none among the first `#count`. */
+  /** The calls whose records have not been looked up yet, and those that had no record among the first `#count`. */
   #unchecked: Call[] = [];
   #unended: Call[] = [];
   #count = 0;

@@ -1,6 +1,7 @@
-// Moves the steps that wait for a try, and the calls of `ctx.stopWaiting` that end them. Such a step is either between two
-// tries (step-backoffs.ts), waits for its limits, or the leader has withheld its start because of a commit loss (X31). Its call
-// stays pending like a wait, so other branches continue, and the attempt suspends when nothing else is left.
+// Advances the steps that wait for a try, and the calls of `ctx.stopWaiting` that end them. Such a step is between two
+// tries (step-backoffs.ts), is waiting for its limits, or has had its start withheld by the leader because of lost
+// commits (X31). Its call stays pending like a wait, so other branches continue, and the attempt suspends when nothing
+// else is left.
 
 import { isRetryAfter } from "../../options/retry-after.ts";
 import { isRelease } from "../../protocol/model/steps.ts";
@@ -46,7 +47,10 @@ export class PendingTries {
   #isUsed = false;
   /** The outermost steps with options. */
   readonly #stoppable = new Set<string>();
-  /** For old code, which takes their names for those of events: the plain steps and invokes that have run beside no other call. */
+  /**
+   * The plain steps and invokes that were concurrent with no other call. Only old code needs them, because it uses
+   * their names as event names.
+   */
   readonly #lone = new Set<string>();
 
   constructor(options: PendingTriesOptions, actions: Actions) {
@@ -99,7 +103,10 @@ export class PendingTries {
     );
   }
 
-  /** Without its limits, such a step would have begun, so a function that returns without awaiting it still gets it. */
+  /**
+   * Without its limits, a limited step would already have begun. So it still runs if the function returns without
+   * awaiting it.
+   */
   #awaitLimits(end: FunctionEnd | undefined): boolean {
     const { log, calls, turns } = this.#o;
     const limited = this.#callsIn("limited");
@@ -119,7 +126,8 @@ export class PendingTries {
 
   #endForRetry(end: FunctionEnd): boolean {
     const { log, turns, status, backoffs } = this.#o;
-    // Such a step may have lost a race, and must not act after its deadline. Or it is not awaited, and must get its tries.
+    // Such a step is ambiguous: if it lost a race, it must not act after its deadline, but if it is merely unawaited,
+    // it must get its tries.
     const undecided = this.#steps.find((step) => backoffs.isOvertaken(step));
     if (undecided && !this.#dropsLosers(end)) {
       status.refuse(undecidedStep(undecided.name));
@@ -151,7 +159,8 @@ export class PendingTries {
     for (const step of enclosing) step.try?.suspendTimeout();
     if (turns.busy > enclosing.size || calls.nextNested()) return false;
     const haveLostRaces = withheld.every((call) => call.settledBefore < this.#settledAtWait);
-    // Without the loss, these steps would have begun before the wait ended, so a function that returns still gets them.
+    // Without the lost commits, these steps would have begun before the wait ended. So they still run if the function
+    // returns, and are dropped only if it fails or is old code.
     if (enclosing.size === 0 && status.end && this.#dropsLosers(status.end) && haveLostRaces) {
       for (const { name } of withheld) host.warn(droppedByLostCommits(name));
       return false;
@@ -165,7 +174,6 @@ export class PendingTries {
    * Takes over a `stopWaiting` unless it is for an event. An event that was never awaited may share its name with another
    * call, and a guess could return that call's value as the event. So only a step with options can be stopped.
    * @throws SkeinError `invalid`
-   */
   takeStop(stop: Call, replay: Replay): boolean {
     const { host, log, calls, status } = this.#o;
     const { name } = stop;
@@ -232,7 +240,7 @@ export class PendingTries {
     this.#cancelYield = undefined;
   }
 
-  /** Fails the attempt if one of these steps has failed in it, and says so. */
+  /** Fails the attempt if one of these steps has failed in it. Returns whether it did. */
   failAttempt(steps: readonly Call[] = this.#steps): boolean {
     const failure = steps.find((step) => step.failure)?.failure;
     if (failure) this.#o.status.fail(failure.error);
@@ -257,7 +265,10 @@ export class PendingTries {
     this.retryDue();
   }
 
-  /** A task that fails loses nothing silently, and must not delay its undo. Old code relies on the drop. */
+  /**
+   * Whether steps that lost a race are dropped. A failing task loses nothing silently, and must not delay its undo. Old
+   * code relies on the drop.
+   */
   #dropsLosers(end: FunctionEnd): boolean {
     return "error" in end || this.#o.host.allowsForeignAwaits === true;
   }

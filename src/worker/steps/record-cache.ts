@@ -51,7 +51,7 @@ export class RecordCache {
     return answer;
   }
 
-  /** Of a log that exceeds the whole cache, it keeps what fits. */
+  /** If a log is larger than the entire cache, the prefix that fits is kept. */
   #keep(task: string, { logId, records, bytes }: Prefix, rest: readonly StepRecord[]): void {
     const kept = records.slice();
     for (const record of rest) {

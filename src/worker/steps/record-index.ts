@@ -1,5 +1,5 @@
-// Finds a record by its kind and its name. A replay asks about one name many times in a row, and a name has few kinds of
-// records, so only the first of those questions costs a lookup in a table.
+// Finds a record by its kind and its name. A replay looks up one name many times in a row, and a name has few kinds of
+// records, so only the first of those lookups accesses the hash table.
 
 interface Link<Item> {
   readonly kind: string;
@@ -9,7 +9,7 @@ interface Link<Item> {
 
 export class RecordIndex<Item extends { readonly name: string }> {
   readonly #byName = new Map<string, Link<Item>>();
-  /** The name of the last question, and its first link. */
+  /** The name that was looked up last, and the head of its list of records. */
   #name: string | undefined;
   #first: Link<Item> | undefined;
 

@@ -138,7 +138,7 @@ function likeliestRename(missing: string[], made: string[]): [former: string, cu
   return [best?.former ?? "", best?.current ?? ""];
 }
 
-/** No declaration makes the new call stand for the recorded one, because its job would have another input. */
+/** No declaration can map the new call to the recorded one, because its job would have a different input. */
 function changedEffect(recorded: string, pattern: string): SkeinError {
   const message = `The job has recorded ${quoted(recorded)}, but its replay makes that call with another input or other options, which would create a second job.`;
   const hint =
@@ -198,7 +198,9 @@ export function tooManyWaits(): SkeinError {
 const sameCode =
   "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time, a cache or a shared limiter. Read that in a step.";
 
-/** No deploy can follow the hint, if the job has a bundle. A limit needs none. */
+/**
+ * A job with a bundle cannot be fixed by a deploy, so the hint gets another remedy. An exceeded limit needs no deploy.
+ */
 export function forStoredCode(error: SkeinError): SkeinError {
   const { code, message, hint } = error;
   if (code === "too_large") return error;

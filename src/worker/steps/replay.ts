@@ -1,5 +1,5 @@
 // Decides what a replay does until it has accounted for its history (Q35). Meanwhile no call begins, except for one
-// that a deploy declares as added. If nothing brings the replay further, its job is parked.
+// that a deploy declares as added. If the replay can make no further progress, its job is parked.
 
 import { isRetryAfter } from "../../options/retry-after.ts";
 import type { SkeinError } from "../../protocol/errors.ts";
@@ -18,9 +18,9 @@ import type { FunctionEnd, StepHost } from "./step-port.ts";
 export type ReplayAction =
   /** Delivers this outcome, or waits for one. */
   | { readonly kind: "continue"; readonly next: EndedCall | undefined }
-  /** Something that is under way will bring another turn. */
+  /** An operation in progress will trigger another turn. */
   | { readonly kind: "wait" }
-  /** An old bundle may be in a foreign await, whose end brings no turn. */
+  /** An old bundle may be in a foreign await, whose completion triggers no turn. */
   | { readonly kind: "awaitReads"; readonly names: readonly string[] }
   | { readonly kind: "insert"; readonly call: Call }
   | { readonly kind: "fail"; readonly error: unknown }
@@ -29,7 +29,7 @@ export type ReplayAction =
 /** The calls that wait for the replay. */
 interface Held {
   readonly all: Call[];
-  /** Those without a record, by whether a deploy declares them. */
+  /** The calls without a record: those that a deploy declares as added, and the others. */
   readonly added: Call[];
   readonly unexplained: Call[];
 }
@@ -73,7 +73,10 @@ export class Replay {
     return this.#history?.missingCount ?? 0;
   }
 
-  /** Returns an equal string. A name is a key in several tables, and that of the record has been hashed already. */
+  /**
+   * Returns an equal string, preferably the record's own. A name is a key in several tables, and the record's string is
+   * already hashed.
+   */
   intern(name: string): string {
     const next = this.#history?.nextName;
     return next === name ? next : name;
@@ -112,7 +115,8 @@ export class Replay {
       history.isAccountedFor || (next !== undefined && !history.lacksCallBefore(next));
     if (isInOrder()) return proceed;
     const held = this.#held(history);
-    // The reads of such a job have just moved into steps, and may now give other answers, such as a shorter list.
+    // The foreign awaits of such a job have just been moved into steps, and may now return other values, such as a
+    // shorter list.
     const mayPass = this.#host.allowsForeignAwaits === true || !history.hasForeignAwaits;
     if (mayPass) history.pass(next, held.unexplained, false);
     if (isInOrder()) return proceed;
@@ -123,8 +127,8 @@ export class Replay {
     if (action) return action;
     if (mayPass) history.pass(next, held.unexplained, true);
     if (isInOrder()) return proceed;
-    // A later outcome may bring a proof. But it may also win a race that it had lost, so it must lead to no new call.
-    // An inserted call has no fixed position, and may come later after a rollback.
+    // A later outcome may prove that a missing call can be passed. But it may also win a race that it originally lost,
+    // so it must not lead to a new call. An inserted call has no fixed position, and may come later after a rollback.
     const mayComeLater =
       next !== undefined && history.due(next).every(({ isInserted }) => isInserted);
     if (held.unexplained.length > 0 && !mayComeLater)
@@ -158,8 +162,9 @@ export class Replay {
   }
 
   /**
-   * Lets the added calls lead the function to a missing one, while all other outcomes wait. A wait does not count if
-   * the function has made a recorded call beside it, because it may stay open, as one for a cancellation does.
+   * Begins added calls, so that the function can reach a missing call, while all other outcomes are held back. A wait
+   * is ignored if the function has made a recorded call concurrently with it, because the wait may stay open
+   * indefinitely, as a wait for a cancellation event does.
    */
   #insertion(
     history: History,
@@ -183,7 +188,7 @@ export class Replay {
     return begun.length > 0 ? awaitInserted : undefined;
   }
 
-  /** The function may still come to a missing call after something that is not recorded. */
+  /** The function may still reach a missing call after an unrecorded operation completes. */
   #delay(history: History, { all }: Held): ReplayAction | undefined {
     // The request of a held submit or enqueue waits for this replay.
     const effects = all.filter(({ request }) => request.type === "effect");

@@ -28,7 +28,7 @@ export class RunDeadline {
     if (!hasRun) await begin();
   }
 
-  /** The deadline has passed. The abort follows when the last extension is released or has expired. */
+  /** Call this when the deadline has passed. The abort follows when the last extension is released or has expired. */
   passed(): void {
     if (!this.#isAborted) this.#overtime ??= new Promise((end) => (this.#endOvertime = end));
   }

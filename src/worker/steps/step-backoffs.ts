@@ -17,7 +17,10 @@ import type { PendingRetry, StepLog } from "./step-log.ts";
 import { ownDelayOf } from "./step-options.ts";
 import type { StepHost } from "./step-port.ts";
 
-/** No log is this short, so the leader takes the attempt for one that has missed the end of a wait. */
+/**
+ * No log has this length, so the leader concludes that the attempt has missed the end of a wait, and resumes the task
+ * immediately.
+ */
 const retryImmediately = -1;
 
 export class StepBackoffs {
@@ -99,8 +102,8 @@ export class StepBackoffs {
   }
 
   /**
-   * Call this if the function makes a call after it has reacted to the failure, as a branch does that was busy with a read.
-   * Returns whether that branch should continue in a new attempt.
+   * Call this if the function makes a call after it has reacted to the failure, as a branch that was busy with a read
+   * does. Returns whether that branch should continue in a new attempt.
    */
   noteLateCall(): boolean {
     if (this.#hasOwnRetry) this.#seen = retryImmediately;
@@ -121,7 +124,10 @@ export class StepBackoffs {
     return retry !== undefined && (retry.isInBackoff || this.#log.lastWaitEnd > retry.after);
   }
 
-  /** Whether a replay must be able to tell that this try has begun. It would otherwise let a wait drop a try that was cut off. */
+  /**
+   * Whether the beginning of this try must be recorded. Otherwise a replay could let a wait drop a try that was
+   * interrupted.
+   */
   mustRecordBeginning(call: Call): boolean {
     const retry = this.#retryOf(call);
     // A step with `once` records its start anyway.

@@ -19,7 +19,10 @@ export type CallRequest = { readonly name: string } & (
 export type EffectVerdict =
   | undefined
   | { readonly skipped: unknown }
-  /** 0.11.0 or earlier has probably sent it without a record, so it may only find its job. If it finds none, it is new. */
+  /**
+   * 0.11.0 or earlier has probably sent the effect without recording it, so it may only look up the existing job. If
+   * there is none, the effect is new.
+   */
   | { readonly asNew: () => Promise<EffectVerdict> };
 
 export type CallState =

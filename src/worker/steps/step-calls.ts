@@ -35,7 +35,10 @@ export function stepCallsOf(run: StepRun) {
 
 export type SlotStepCalls = ReturnType<typeof stepCallsOf>;
 
-/** It has a judge of its own, because a shared limiter may make the call in the context of another attempt. */
+/**
+ * The `judge` for invalid arguments is passed explicitly, because a shared limiter may make the call in the async
+ * context of another attempt.
+ */
 export function stepCall<Given extends unknown[], Result>(
   name: keyof SlotStepCalls,
   call: (...given: Given) => Result,

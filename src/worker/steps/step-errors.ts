@@ -1,6 +1,6 @@
 // The errors that an attempt's calls end with. The function must see the same error in every attempt, or its `catch`
-// takes two branches, so even the first run gets one that is rebuilt from the record (Q3). The original is kept for the
-// task's failure.
+// could take different branches. So even the first run gets an error that is rebuilt from the record (Q3). The original
+// is kept for the task's failure.
 
 import { types } from "node:util";
 import { fieldOf, isInstance, orElse } from "../../lib/untrusted.ts";
@@ -27,7 +27,7 @@ type ErrorOverrides = Pick<RecordedError, "transientAt" | "stack">;
 /** The last error of a call in this attempt. */
 interface LiveError {
   readonly error: unknown;
-  /** Unlike the line, it leads to the real classes. */
+  /** Unlike `line`, this is still linked to the real classes. */
   readonly recorded: RecordedError;
   readonly line: string;
   readonly endsTask: boolean;
@@ -55,7 +55,9 @@ export class StepErrors {
   /** The delivered errors that the function has not continued past. */
   readonly #unmarked: Delivery[] = [];
 
-  /** `refuse` is called when a replay asks an error what only its real class could answer. The answer may be wrong. */
+  /**
+   * `refuse` is called when a replay uses an error in a way that needs its real class, so that the result may be wrong.
+   */
   constructor(declared: readonly ErrorClass[] = [], refuse?: (refusal: SkeinError) => void) {
     this.#declared = declared;
     this.#refuse = refuse;
@@ -107,7 +109,7 @@ export class StepErrors {
     return undefined;
   }
 
-  /** Call this when the function has continued past its errors. Later attempts and retries must meet them too. */
+  /** Call this when the function has continued past its errors. Later attempts and retries must get the same errors. */
   takeUnmarked(): readonly { readonly name: string; readonly value: string }[] {
     for (const delivered of this.#delivered.values()) delivered.isFinal = true;
     // The record may have gained the namesakes that the function has tested for.

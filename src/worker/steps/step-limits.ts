@@ -44,7 +44,10 @@ export class StepLimits {
     this.#log.addSoon({ type: "limit", name, action: "release" });
   }
 
-  /** Call this when the step's function begins, and the result when it has ended, however long after its timeout. */
+  /**
+   * Call this when the step's function begins. Call the returned function when it ends, even if that is long after its
+   * timeout.
+   */
   hold({ name }: Call, uses: readonly StepUse[]): () => void {
     const { timers = nodeTimers } = this.#host;
     const ms = sendingMs(uses);

@@ -1,7 +1,7 @@
-// An attempt's copy of its task's records. It learns them in their order, and without gaps.
+// An attempt's copy of its task's records. It receives them in order, and without gaps.
 //
-// One request that records is under way at a time, and the asks that come meanwhile share the next one. So the
-// leader knows a repeat by one number, and many parallel steps need few appends.
+// Only one write request is in flight at a time, and the asks that arrive meanwhile are batched into the next. So the
+// leader recognizes a duplicate by a single number, and many parallel steps need few appends.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -137,7 +137,7 @@ export class StepLog {
     return this.find("value", name) ?? this.find("exhausted", name) ?? this.find("error", name);
   }
 
-  /** Where a call's outcome stands in the order that decides races. Undefined while it has none. */
+  /** The position of a call's outcome in the order that decides races. Undefined while the call has no outcome. */
   positionOf(type: CallType, name: string): number | undefined {
     const end = this.endOf(type, name);
     return end && Math.max(end.n, this.#moved.get(name) ?? 0);
@@ -163,7 +163,7 @@ export class StepLog {
     }
   }
 
-  /** Whether an earlier attempt has got as far with this call as a record can show. */
+  /** Whether the records show that an earlier attempt has made this call. */
   has(type: CallType, name: string): boolean {
     if (this.find(type, name)) return true;
     const end = this.endOf(type, name);
@@ -228,7 +228,10 @@ export class StepLog {
     for (const { resolve } of batch) resolve(answer);
   }
 
-  /** The leader refuses a request as a whole, and a finished step must not be lost with a wait beside it. */
+  /**
+   * The leader rejects a request as a whole, so the values are resent alone: a finished step must not be lost because
+   * of a wait in the same request.
+   */
   async #rescueValues(batch: readonly Queued[], error: unknown): Promise<void> {
     const values = batch.filter(({ ask }) =>
       ask.type === "limit" ? ask.action !== "take" : hasStepValue(ask) && !this.finished(ask.name),
@@ -313,7 +316,10 @@ export class StepLog {
     this.#tries.delete(step);
   }
 
-  /** An error stays if the function has continued past it, because later steps may depend on it, or if its step has `once` or was stopped. */
+  /**
+   * Resets the tries of all steps. A step keeps its error if the function has continued past it, because later steps
+   * may depend on that, or if the step has `once` or was stopped.
+   */
   #reset(): void {
     for (const name of this.#tries.keys()) {
       const stop = this.find("stopped", name);

@@ -140,7 +140,7 @@ export interface StepHost {
   readonly onProgress: () => void;
   /** Called when a step has failed and will be retried. The leader then counts its tries as the task's failures. */
   readonly onRetry?: (tries: number) => void;
-  /** Called at most once. The function's promise then never counts. */
+  /** Called at most once. The result of the function's promise is ignored from then on. */
   readonly onHalt: (halt: Halt) => void;
   /** Called if the attempt must fail with this error although the function will never end. */
   readonly onFail: (error: unknown) => void;
@@ -150,7 +150,7 @@ export interface StepHost {
 
 /** Postpones the abort at the run timeout for a step (run-deadline.ts). */
 export interface RunExtensions {
-  /** If the deadline has passed, the steps are told so before this resolves. Never rejects. */
+  /** If the deadline has passed, the steps are notified before this resolves. Never rejects. */
   extend(step: string, timeoutMs: number): Promise<unknown>;
   release(step: string): void;
 }

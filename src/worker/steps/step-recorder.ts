@@ -24,7 +24,7 @@ import { lineOf, lineOfResults } from "./step-values.ts";
 const reasonCharsMax = 500;
 
 export interface LastTry {
-  /** The step's own. The task's attempts then do not apply to this error either. */
+  /** The step's own limit on attempts. If it is set, the task's attempts do not apply to this error either. */
   readonly attempts: number | undefined;
   readonly isFinal?: boolean;
   readonly isAttemptFailing: boolean;
@@ -66,7 +66,7 @@ export class StepRecorder {
     this.#notes.push(this.#note("effect", name, causeIn(burst)));
   }
 
-  /** This cannot wait for the call's record, because the leader takes only the value of a step that an abort has overtaken. */
+  /** This note cannot wait for the call's record, because after an abort the leader accepts only a step's value. */
   noteInsertion({ request, name }: Call): Promise<unknown> {
     return this.#o.log.add(this.#note(insertionOf(request.type), name));
   }
@@ -79,7 +79,7 @@ export class StepRecorder {
   noteTimeout(call: Call): void {
     const { name } = stepsAround(call).at(-1) ?? call;
     const { host, log } = this.#o;
-    // Old code takes null for a possible effect, and has no `catch`.
+    // Old code interprets null as a possible effect, and has no `catch` for the error.
     if (!host.allowsForeignAwaits && !log.note("timedOut", name))
       this.#notes.push(this.#note("timedOut", name));
   }
@@ -130,7 +130,7 @@ export class StepRecorder {
     this.#checkpointNote = undefined;
     const others = !call.parent && calls.mayHaveUnrecordedBefore(call) ? calls.outermost : [];
     for (const other of others) {
-      // A step that the function has gone on without must leave a trace, or a replay would take it for a new one.
+      // A step that the function has continued without must leave a record, or a replay would treat it as a new step.
       if (
         other.hasRecord ||
         other.state === "held" ||
@@ -226,7 +226,9 @@ export class StepRecorder {
     await this.record(call, { type: "began", name, value: kept }, { unusable });
   }
 
-  /** The attempt's own end pauses the key too. But it waits for the other steps, and reports only the first error. */
+  /**
+   * The end of the attempt also pauses the key. But that waits for the other steps, and reports only the first error.
+   */
   pauseKey({ name, isConcurrent, parent }: Call, error: RetryAfter): Promise<unknown> | undefined {
     const { log } = this.#o;
     if (!error.pauseKey || !(isConcurrent ?? parent)) return undefined;
@@ -266,7 +268,7 @@ export class StepRecorder {
     // A long outage repeats this record hundreds of times, and the stack is most of its size.
     const more = { transientAt, ...(log.note("resumed", name) && { stack: "" }) };
     const value = errors.thrown(name, error, isFinal || attempts !== undefined, more);
-    // Beside a step that is being retried, this count must not make the task's failure its last.
+    // While another step is being retried, this step's count of tries must not make the task's failure its last.
     const facts = isAttemptFailing
       ? {}
       : { tries: log.triesOf(name) + 1, ...(attempts && { attempts }) };

@@ -1,4 +1,4 @@
-// Holds a task to its limits on steps (Q40). They are checked before a call begins, and never afterward, because the
+// Enforces a task's limits on steps (Q40). They are checked before a call begins, and never afterward, because the
 // outcome of a step that has run must be recorded.
 
 import type { SkeinError } from "../../protocol/errors.ts";
@@ -71,7 +71,7 @@ export class StepRoom {
     return isShort || call.request.type === "effect" ? undefined : this.#refusalOf(call);
   }
 
-  /** This counts a replayed call twice or more, which spares most attempts the exact count. */
+  /** A cheap upper bound, which counts a replayed call twice or more. It saves most attempts the exact count. */
   #isFarBelow(steps: number, bytes: number): boolean {
     const log = this.#log;
     return this.#keys.size + this.#uncounted.length + log.count <= steps && log.bytes <= bytes;

@@ -353,7 +353,7 @@ export class StepRun {
     if (this.isEnding) return;
     if (this.#host.bursts.isInsideUnrecorded) return status.refuse(refusals.insideUnrecorded(name));
     if (!this.#isAfterForeignAwait) return;
-    // The next attempt stays until it has seen this await, and refuses it.
+    // The next attempt delays its suspension until it has seen this await, and then refuses it.
     if (status.isHalted) this.#host.onLate("");
     else if (type === "sleep" || type === "wait") status.refuse(this.#foreignAwait(name));
     else this.#awaitedLate ??= name;

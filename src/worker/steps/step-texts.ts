@@ -113,7 +113,7 @@ export function notCalled(name: string): string {
   return `The start of the step ${quoted(name)} was recorded, but it was aborted before its function was called. A replay cannot know that, and throws outcome_unknown.`;
 }
 
-/** The copy lacks the mark by which a slot would defer the task. */
+/** The returned error lacks the mark of `ctx.retryAfter`, so the slot does not defer the task. */
 export function cannotDefer(name: string, { name: errorName, message }: Error): Error {
   const text = `The step ${quoted(name)} threw ctx.retryAfter (${message}), but once allows no second try.`;
   const hint =

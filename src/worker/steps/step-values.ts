@@ -12,7 +12,7 @@ import type { StepHost, StepPort } from "./step-port.ts";
 import { exactTime } from "../../protocol/units/time.ts";
 import { invalid, unusable } from "./step-texts.ts";
 
-/** Another attempt would meet the same refusal. */
+/** Errors with these codes would recur in every attempt. */
 const finalCodes: readonly ErrorCode[] = [
   "invalid",
   "too_large",
@@ -40,7 +40,7 @@ interface Writer {
 /** Even with three bytes for each character, any worker can read a part of this length. */
 const partCharsMax = limits.hostedValueBytesMax / 4;
 
-/** The value is copied at once. */
+/** The value is serialized synchronously, before the first `await`. */
 export async function lineOf({ host, room }: Writer, name: string, value: unknown): Promise<Line> {
   if (value === undefined) return "";
   let json: string;
@@ -92,7 +92,10 @@ function unlessTooLarge(storing: Promise<string>, value: unknown): Promise<Line>
   });
 }
 
-/** Stands for a value that could not be recorded. A function that ignores it loses nothing, and any use of it throws. */
+/**
+ * A placeholder for a value that could not be recorded. A function that ignores it loses nothing, and any use of it
+ * throws.
+ */
 export function unusableValue(name: string, why: string): object {
   return placeholder(why, () => finalIfLasting(unusable(name, why)));
 }

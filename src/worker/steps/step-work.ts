@@ -141,7 +141,7 @@ export class StepWork {
     }
     if (options !== undefined) call.policy = this.#policyOf(call, options);
     if (this.#o.log.find("stopped", name) && !this.#o.log.find("event", name)) {
-      // The name may have meant an event, so only an irreversible step is worth failing for.
+      // The `stopWaiting` may have meant an event of the same name, so only an irreversible step fails here.
       if (call.policy?.once) {
         await this.#recordLast(call, texts.stepStopped(name), 1);
         return true;
@@ -177,7 +177,7 @@ export class StepWork {
     if (!(call.try?.timeout && call.hasNested)) call.try?.stop();
     if (!end) return this.#giveUp(call, ending);
     if ("error" in end) return this.#threw(call, end.error);
-    // A step with `once` cannot run again, so its value is worth more than the call that it has lost.
+    // A step with `once` cannot run again, so its value is kept even though one of its nested calls was invalid.
     if (call.hasInvalidCall && !call.policy?.once)
       return this.#threw(call, this.#o.status.failure?.error);
     return this.#returned(call, end.value);
@@ -209,8 +209,9 @@ export class StepWork {
   }
 
   /**
-   * The step counts as running from here. Whatever should keep it from beginning is checked before, because afterward a
-   * function that is not called is lost. So neither a drain nor the error of another step stops it any more.
+   * The step counts as running from here on. Every reason not to begin it is checked earlier, because once its start is
+   * recorded, a function that is not called now can never run. So neither a drain nor the error of another step stops
+   * it any more.
    */
   async #recordStart(call: Call): Promise<void> {
     const { host, status } = this.#o;
@@ -364,7 +365,7 @@ export class StepWork {
     return this.#recorder.recordLast(call, error, { attempts, isAttemptFailing, ...more });
   }
 
-  /** Whether not even a step whose start is recorded may run. */
+  /** Whether no step may run, even if its start is already recorded. */
   get #isStopped(): boolean {
     return this.#o.status.isStopped || this.#o.status.isHalted;
   }

@@ -7,7 +7,10 @@
 import type { NumberedRecord, StepLog } from "./step-log.ts";
 import type { Call } from "./step-call.ts";
 
-/** After this many wakes without a named call, only a quiet minute ends the attempt. So no task is woken forever. */
+/**
+ * After this many wakes without a named call, the attempt suspends only after a quiet minute. This bounds how often a
+ * task is woken.
+ */
 const blindWakesMax = 3;
 /** The same holds after this many unconfirmed suspensions in a row. */
 const unconfirmedMax = 2;
@@ -42,8 +45,8 @@ export class SuspensionDelay {
   }
 
   /**
-   * A call after a read shows that the interrupted one has ended, unless it only repeats an old call. Other code than
-   * an old bundle has no such calls, and a new one shows that it has been corrected.
+   * A call after a read shows that the interrupted read has ended, unless it only repeats an old call. Only an old
+   * bundle may make calls after a read. For any other code, a new call shows that the code has been corrected.
    */
   noteCall({ isNew, isAfterRead }: Record<"isNew" | "isAfterRead", boolean>): void {
     this.#load();

@@ -1,4 +1,4 @@
-// Schedules the turns of a `StepRun`. In a turn, it looks at its calls and takes the next action.
+// Schedules the turns of a `StepRun`. In each turn, the run examines its calls and takes the next action.
 
 import { performance } from "node:perf_hooks";
 import { nodeTimers, type StepTimers } from "./step-port.ts";

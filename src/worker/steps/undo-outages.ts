@@ -23,7 +23,10 @@ interface UndoOutagesOptions {
 
 const backoffMinMs = 1_000;
 
-/** A number of attempts in `undoRetry` is a limit that its author has chosen for the undo. */
+/**
+ * A number of attempts in `undoRetry` is an explicit limit by the task's author, so such an undo does not outlast
+ * outages.
+ */
 export function outlastsOutages(
   undoRetry: { readonly attempts?: number | undefined } = {},
 ): boolean {

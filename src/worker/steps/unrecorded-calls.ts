@@ -6,7 +6,10 @@ import { runInScope } from "./call-scope.ts";
 import type { FunctionEnd } from "./step-port.ts";
 
 interface Pending {
-  /** It continues in the burst of its call. There is none if a foreign await has preceded that. */
+  /**
+   * The burst in which the call was made, and in which the function continues. Undefined if a foreign await preceded
+   * the call.
+   */
   readonly burst: Burst | undefined;
   readonly settle: (end: FunctionEnd) => void;
   end?: FunctionEnd;

@@ -268,7 +268,7 @@ export class TaskProducer {
     const { tenantFrom, ...found } = given;
     const { job, replaced } = member;
     const isOwn = job.id === undefined && !found.skipped;
-    // A job whose id cannot be reused would only get a conflict if it were resent under another key.
+    // If the job's id cannot be reused, resending the job under another key yields a conflict.
     if (
       (!found.skipped || job.reuseId) &&
       this.#removals.covers(found) &&

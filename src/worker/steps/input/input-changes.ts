@@ -26,11 +26,14 @@ export type Change =
 
 export interface FoundChange {
   readonly change: Change;
-  /** A default stands where the input has nothing. A conversion follows from the given value alone, as a trim does. */
+  /**
+   * A default fills a position where the input has no value. A conversion, such as a trim, depends only on the given
+   * value.
+   */
   readonly origin: "default" | "conversion" | "other";
 }
 
-/** These stand in a rebuilt input for what only the schema can create. */
+/** Placeholders in a rebuilt input for the parts that only the schema can create. */
 export class HashedPart {
   readonly hash: string;
   constructor(hash: string) {

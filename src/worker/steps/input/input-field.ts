@@ -1,8 +1,9 @@
 // Decides whether a schema has replaced text with other text, which may be a decrypted secret. A transform may sort or
-// filter a list, so one field stands for the same part of all its items.
+// filter a list, so one `InputField` represents the same field in all items of that list.
 //
-// A move shows only where it leaves a position without text. So if a schema reorders a list and also gives the field a
-// default, a decrypted text that lands where none was given passes for that default, and is recorded.
+// A reordering is detectable only where it leaves a position without text. So if a schema reorders a list and also
+// gives the field a default, a decrypted text that moves to a position without a given value is mistaken for that
+// default, and is recorded.
 
 import { orElse } from "../../../lib/untrusted.ts";
 import { toBase64 } from "../../../values/binary.ts";

@@ -1,4 +1,4 @@
-// Puts the recorded input over what the schema has just parsed, which supplies the parts that were only hashed.
+// Overlays the recorded input on the schema's fresh result, which supplies the parts that were recorded only as hashes.
 // A plain object or list is copied before it is changed, because a transform may have returned a shared one.
 
 import { isDeepStrictEqual } from "node:util";

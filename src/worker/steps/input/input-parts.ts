@@ -74,8 +74,9 @@ export function hasHash(value: unknown, recorded: string): boolean {
 }
 
 /**
- * What a value shows of itself. A class's name may change in a build, and its getters may have effects. So if a schema
- * draws a value into a private field that neither `toJSON` nor `toString` shows, a replay gets another one unnoticed.
+ * Returns the observable content of a value. A class's name may change in a build, and its getters may have side
+ * effects, so neither is used. If a schema puts a random value into a private field that neither `toJSON` nor
+ * `toString` shows, a replay therefore gets a different value undetected.
  */
 function contentOf(value: unknown, depth: number, seen: Set<unknown>): unknown {
   const kind = kindOf(value);

@@ -64,7 +64,7 @@ function fitting<Entry extends { readonly json: string }>(entries: readonly Entr
 }
 
 export function readRecord(json: string): RecordedInput {
-  // The casts stand for what `prepareRecord` or an earlier version wrote.
+  // The casts assume the format that `prepareRecord` or an earlier version wrote.
   const entries = JSON.parse(json) as (readonly [Path | "input", ...unknown[]])[];
   const header = entries.find(([path]) => path.length === 0)?.[1] as Header | undefined;
   const changes = entries
