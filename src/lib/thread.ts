@@ -13,7 +13,7 @@ import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 
-/** The threads that were started early, and that nobody has taken yet. */
+/** Spare threads that were started early, and that no call of `startThread` has taken yet. */
 const spares = new Map<Worker, { readonly href: string; readonly name: string }>();
 
 /** Starts the module at `url` (usually `new URL("./x-thread.ts", import.meta.url)`). */

@@ -1,4 +1,4 @@
-// The version of this package, from package.json, and the order of versions.
+// The version of this package, from package.json, and the comparison of versions.
 
 import { readFileSync } from "node:fs";
 

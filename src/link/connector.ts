@@ -1,14 +1,15 @@
 // Decides when to dial a link to one address, when to replace it, and when requests use HTTP instead (I12).
 //
-// - The first link opens to an address whose master has offered it in a successful HTTP response. After a failed dial,
-//   the next needs a new offer. So HTTP alone finds the leader, reports a wrong token or certificate, and serves
-//   routers that reject the upgrade. Only a producer that would have to load `fetch` dials without an offer.
-// - Requests wait for a link that is opening, and stay on one that is slow.
-// - A silent link costs one dial. It stays in use until that works, and the dial is dropped if it responds first.
-//   Further dials then back off, but never for more than half of a waiting call's `callTimeout`.
+// - The first link opens only after a master at the address has offered one in a successful HTTP response. After a failed
+//   dial, the next dial needs a new offer. So only HTTP has to find the leader, report a wrong token or certificate, and
+//   cope with routers that reject the upgrade. Only a producer that would have to load `fetch` dials without an offer.
+// - Requests wait for a link that is opening, and stay on a link that is slow.
+// - A link that goes silent triggers one replacement dial. The link stays in use until that dial succeeds, and the dial
+//   is dropped if the link responds first. Further dials then back off, but never for more than half of a waiting call's
+//   `callTimeout`.
 // - Node cannot exit during a TCP connect, so a dial that its host does not accept lasts only while a request needs it.
-// - A router may pass no frames, or may have chosen a frozen master for the dial. So where there may be one, duplicates
-//   (I15) use HTTP once the dial is silent too. If that works, all requests bypass the dial.
+// - A router may forward no frames, or may have chosen a frozen master for the dial. So if there may be a router,
+//   duplicate requests (I15) use HTTP once the dial is silent too. If HTTP succeeds, all requests bypass the dial.
 
 import { jittered } from "../client/retry.ts";
 import type { Connect } from "./handshake.ts";
@@ -29,13 +30,16 @@ export interface ConnectorOwner extends LinkOwner {
 const firstDialMs = 1_000;
 /** A younger dial is not yet considered silent. */
 const slowDialMs = 500;
-/** A request may itself break links, as by its size. Only a link that is lost this young suggests that. */
+/**
+ * A request can itself break a link, for example by its size. Only the loss of a link younger than this suggests such a
+ * cause.
+ */
 const youngMs = 30_000;
 const retryMs = 200;
 const retryMsMax = 48_000;
 /** A load balancer in front of three masters chooses a standby two times out of three. */
 const retryableMsMax = 1_600;
-/** The backoff after a replacement that proved unnecessary. It begins again after `steadyMs` without one. */
+/** The backoff after a replacement that proved unnecessary. It resets after `steadyMs` without such a replacement. */
 const replaceMs = 3_200;
 const replaceMsMax = 24_000;
 const steadyMs = 30_000;
@@ -43,7 +47,7 @@ const steadyMs = 30_000;
 export class Connector {
   /** The link that takes new requests. */
   current: Link | undefined;
-  /** It includes the dials, and retired links that still await responses. */
+  /** All links, including those that are still being dialed and retired links that still await responses. */
   readonly links = new Set<Link>();
   readonly #owner: ConnectorOwner;
   readonly #origin: string;
@@ -56,7 +60,7 @@ export class Connector {
   #isBypassed = false;
   /** The last link was lost with open requests. */
   #wasInterrupted = false;
-  /** The dials and links in a row that have not worked. */
+  /** The number of consecutive dials and links that have failed. */
   #failures = 0;
   #retryAt = 0;
   #needlessReplacements = 0;
@@ -76,13 +80,15 @@ export class Connector {
     this.#isOffered = true;
   }
 
-  /** Notes an offer over HTTP. With `dialsAhead`, the first one opens a link for later requests. */
+  /**
+   * Records that an HTTP response has offered a link. With `dialsAhead`, the first offer opens a link for later requests.
+   */
   offered(request: DialingRequest, dialsAhead: boolean): void {
     const isFirst = !this.#isOffered && !this.#hasOpened && this.#failures === 0;
     this.#isOffered = true;
     if (isFirst && dialsAhead) setTimeout(() => this.#connect(request), firstDialMs).unref();
     this.#isBypassed ||= this.#isDialStuck;
-    // HTTP is the replacement that works.
+    // HTTP works, so it replaces the silent link.
     if (this.#isBypassed && this.current?.isSilent) this.current.close();
   }
 
@@ -101,13 +107,13 @@ export class Connector {
     return "hold";
   }
 
-  /** Dials beside the link or the dial that is silent. Once that has failed, HTTP makes the further attempts. */
+  /** Starts a dial in parallel to a silent link or a silent dial. If that fails too, further attempts use HTTP. */
   replace(request: DialingRequest): void {
     if (this.#isBypassed || this.#dials.size > (this.current ? 0 : 1)) return;
     if (performance.now() >= this.#replaceAt || this.current?.isUrgent) this.#dial(request);
   }
 
-  /** Call this when a link has opened, closed, retired or broken its silence. */
+  /** Call this when a link has opened, closed or retired, or has responded after a silence. */
   onChange(link: Link, hasRequests: boolean): void {
     const { state } = link;
     if (state === "closed") this.links.delete(link);
@@ -186,7 +192,7 @@ export class Connector {
     this.#replaceAt = now + jittered(ms);
   }
 
-  /** A link that has worked is dialed again without an offer, unless the one before it was interrupted too. */
+  /** A link that has worked is redialed without a new offer, unless the previous link was also lost with open requests. */
   #lose(link: Link, hasRequests: boolean): void {
     const isRetired = link.state === "retired";
     const isUnproven = !link.hasWorked || this.#isBypassed || this.#wasInterrupted;

@@ -24,7 +24,7 @@ export interface Connect {
 
 export interface Upgraded {
   readonly socket: Socket;
-  /** The words of `linkHeader`, unless a router has removed it. */
+  /** The space-separated values of `linkHeader`, unless a router has removed that header. */
   readonly words: readonly string[];
 }
 

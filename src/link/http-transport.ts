@@ -1,4 +1,4 @@
-// Makes a pool of HTTP connections the transport of a client. Short commands use it as it is, without links.
+// Adapts a pool of HTTP connections to the client's `Transport` interface. Short commands use it directly, without links.
 
 import type { Transport, TransportResponse } from "../client/transport.ts";
 import { HttpPool } from "../lib/http/pool.ts";

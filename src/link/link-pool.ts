@@ -64,7 +64,10 @@ const bodyLengthMax = 1_000_000;
 let lastId = 0;
 
 export class LinkPool implements ConnectorOwner {
-  /** The transports that must release it. It is infinite once a producer uses it, because that is never closed. */
+  /**
+   * The number of transports that have yet to release this pool. It is infinite once a producer uses the pool, because a
+   * producer is never closed.
+   */
   users = 0;
   clockMs = 0;
   readonly #connector: Connector;
@@ -74,7 +77,7 @@ export class LinkPool implements ConnectorOwner {
   readonly #held = new Set<Pending>();
   #timer: NodeJS.Timeout | undefined;
   #isResting = true;
-  /** These two are by the wall clock, which also advances while a serverless function is frozen. */
+  /** These two times are on the wall clock, which also advances while a serverless function is frozen. */
   #usedWall = 0;
   #tickedWall = 0;
 
@@ -85,7 +88,7 @@ export class LinkPool implements ConnectorOwner {
   /** Call this for a successful HTTP response that has `linkHeader`, or without a request to dial without an offer. */
   offered(request?: LinkRequest): void {
     if (!request) return this.#connector.allow();
-    // Only an enqueue has an order. The task token of a step would have ended before the dial.
+    // Only enqueues have `order`, and only they dial ahead. The task token of a step would have expired before the dial.
     this.#connector.offered(request, request.order !== undefined);
     this.#sendHeld();
   }
@@ -96,7 +99,8 @@ export class LinkPool implements ConnectorOwner {
     // A call without retries is never duplicated, and would fail on a link that has died while idle.
     const isFit =
       linkedRouteOf(path, method) && body.length <= bodyLengthMax && alarm?.ms !== Infinity;
-    // On another link than the request before it, a follower could overtake that one, which may have been rejected.
+    // An ordered request must use the same link as its predecessor. Otherwise it could overtake the predecessor, which
+    // may have been rejected.
     const earlier = order?.after === undefined ? undefined : this.#sent.get(order.after)?.link;
     if (order?.after !== undefined && !(isFit && earlier && earlier === this.#connector.current))
       return Promise.reject(outOfTurn());
@@ -204,7 +208,8 @@ export class LinkPool implements ConnectorOwner {
     if (isWaitPath(request.path)) link?.cancel(id);
     this.#settle(pending).reject(error);
     if (!isOverdue) return;
-    // Its duplicate has won, so the requests behind it need not each wait for their own.
+    // The duplicate of this request has won. Fail the requests ordered after it now, so that they need not each wait for
+    // their own duplicate.
     let before = id;
     for (const behind of this.#sent.values()) {
       if (behind.request.order?.after !== before) continue;
@@ -237,7 +242,7 @@ export class LinkPool implements ConnectorOwner {
     return this.#isIdle && Date.now() - this.#tickedWall >= msMax;
   }
 
-  /** An idle pool does not wake up to look for the pong. */
+  /** Marks the link as silent if its last ping is unanswered. An idle pool sets no timer to check for the pong. */
   #judgeHeartbeat(): void {
     const { current } = this.#connector;
     if (current?.pingedAt !== undefined) current.isSilent = true;
@@ -307,7 +312,7 @@ function nextPart(pending: Pending): Promise<LinkResponse> {
   const next = new Promise<LinkResponse>((resolve, reject) => {
     Object.assign(pending, { resolve, reject });
   });
-  // It may fail before its reader has come to it.
+  // The next part may fail before its reader awaits it, which must not be an unhandled rejection.
   next.catch(() => {});
   return next;
 }

@@ -17,7 +17,7 @@ export interface LinkOwner {
   onResponse(link: Link, head: ResponseHead, text: string): void;
 }
 
-/** A producer cannot bundle lib, so a test compares this with its `dialMs`. */
+/** A producer cannot bundle src/lib, so this duplicates `dialMs`. A test checks that the two agree. */
 export const openMs = 20_000;
 const acceptMs = 1_000;
 /** An attempt's task token may end while the link opens, and a load balancer may choose a standby. */
@@ -33,16 +33,16 @@ export class Link {
   state: "opening" | "open" | "retired" | "closed" = "opening";
   /** Whether a request has succeeded on it. */
   hasWorked = false;
-  /** Whether the upgrade was rejected for a reason that the next one may not meet. */
+  /** Whether the upgrade was rejected for a transient reason, so that the next upgrade may succeed. */
   isRetryable = false;
   /** Its connection may be dead. Any byte from the master disproves that. */
   isSilent = false;
   /** A call has spent half of its `callTimeout`, and nothing was heard since. */
   isUrgent = false;
   isHeardSinceSend = true;
-  /** The master has said that no proxy port lies between. */
+  /** The master has reported that this link does not pass through a proxy port. */
   isDirect = false;
-  /** A master of 0.11.0 would close the link at a request about one job. */
+  /** Whether the master serves requests about a single job on links. A master of 0.11.0 would close the link instead. */
   servesJobs = false;
   /** These three are on the owner's clock. `pingedAt` is that of the first ping since the master was last heard. */
   heardAt = 0;

@@ -1,4 +1,4 @@
-// Puts links under the HTTP transport of a client, which keeps retrying and failing over as it does without them.
+// Adds links to a client's HTTP transport. The client retries and fails over in the same way as without links.
 
 import type { Transport, TransportResponse } from "../client/transport.ts";
 import { dialFor } from "../lib/http/pool.ts";
@@ -11,9 +11,9 @@ import { chunksOf, type LinkPool, type LinkResponse } from "./link-pool.ts";
 import { poolKey, releasePool, sharedPool } from "./shared-pools.ts";
 
 export interface LinkedTransport extends Transport {
-  /** Fails its requests on links. A link closes when its last transport does. */
+  /** Fails this transport's requests on links. A link closes when the last transport that uses it closes. */
   readonly close: () => void;
-  /** Closes its links for all their transports, because another master leads. */
+  /** Closes this transport's links, even if other transports share them, because another master has become the leader. */
   readonly cut: () => void;
 }
 

@@ -8,7 +8,10 @@ import { linkedTransport } from "./linked-transport.ts";
 
 export interface NodeTransport {
   readonly transport: Transport;
-  /** Closes all connections, so that pending requests fail. Idle connections keep no process alive without it. */
+  /**
+   * Closes all connections, so that pending requests fail. Idle connections never keep the process alive, so calling this
+   * is optional.
+   */
   readonly close: () => void;
 }
 

@@ -24,7 +24,8 @@ export function poolKey(origin: string, authorization: string, trust: Trust = {}
   const { pin, certificateFile = "", databaseId = "" } = trust;
   // A pin implies TLS, whatever the scheme says.
   if (pin !== undefined) return `${origin.slice(origin.indexOf(":"))} ${pin} ${databaseId}`;
-  // A proxy must not see the cluster's own token (D5), so only an offer in response to that token counts for it.
+  // A proxy must not see the cluster's own token (D5). So that token gets a separate pool, which dials only after an
+  // offer in response to that token.
   const isOwn = origin.startsWith("https:") && !authorization.startsWith(`Bearer ${tokenPrefix}`);
   return `${origin} ${isOwn} ${certificateFile} ${databaseId}`;
 }

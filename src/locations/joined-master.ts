@@ -8,7 +8,7 @@ import { writeWholeSync } from "../lib/files/whole-file.ts";
 export interface JoinedMaster {
   readonly id: string;
   readonly journalId: string;
-  /** The hash of the invitation, by which the same line is recognized. */
+  /** The hash of the invitation, which identifies a repeat of the same `skein join` command. */
   readonly invitation: string;
   /** The options of `skein join` for the master, and for its workers. */
   readonly flags?: object;

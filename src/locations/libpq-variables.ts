@@ -1,4 +1,4 @@
-// Finds the environment variables that would change a connection of libpq, but do not change one of Skein.
+// Finds the environment variables that would affect a libpq connection, but that Skein ignores.
 //
 // Obeying them would move a running cluster to another server or lock it out, so they only cause a warning.
 

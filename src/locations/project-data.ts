@@ -1,6 +1,6 @@
-// Where a project's jobs are: in its `.skein`, in a folder that a file there names, or with `data: true` in the user's
-// state directory (M9). Applications bundle this file, and a bundler treats a call of an imported `join` as a reference
-// to files, so it takes Node's modules from `getBuiltinModule`.
+// Locates a project's data directory. It is the project's `.skein`, a folder that a pointer file there names, or, with
+// `data: true`, a folder in the user's state directory (M9). Applications bundle this file, and a bundler treats a call
+// of an imported `join` as a reference to files. So this file loads Node's modules with `getBuiltinModule`.
 
 const { createHash } = process.getBuiltinModule("node:crypto");
 const { existsSync, readFileSync, realpathSync } = process.getBuiltinModule("node:fs");
@@ -8,13 +8,22 @@ const os = process.getBuiltinModule("node:os");
 const paths = process.getBuiltinModule("node:path");
 
 export const usualName = ".skein";
-/** A file in the project's `.skein` that names a data directory elsewhere. In node_modules, `npm ci` would delete it. */
+/**
+ * A file in the project's `.skein` that points to a data directory elsewhere. It is not in node_modules, because `npm ci`
+ * would delete it.
+ */
 export const pointerName = "location";
-/** The same for `data: true`. It is another file, because older commands would follow it from a copy of the project. */
+/**
+ * The pointer file for `data: true`. It has a different name, because older commands would follow it even from a copy of
+ * the project.
+ */
 export const statePointerName = "state-location";
-/** It is beside the default data directory, which a restore needs empty and a user may delete. */
+/**
+ * This folder is beside the default data directory, not inside it, because a restore needs that directory empty and a
+ * user may delete it.
+ */
 export const stateDirsName = "skein-projects";
-/** The files of --here are there too, so that no copy or backup of a data directory contains them. */
+/** The folder for the files of --here. It is also outside the data directory, so that no copy or backup contains them. */
 export const variablesFolderName = "skein-variables";
 
 /** The folder and its ancestors, up to the root of its repository. */

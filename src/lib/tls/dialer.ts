@@ -35,12 +35,12 @@ export class Dialer {
     this.#trusted = trusted;
   }
 
-  /** With this, a thread makes a dialer of its own. */
+  /** The trust settings, from which a worker thread can create its own dialer. */
   get trusted(): Trusted {
     return { pin: this.#trusted.pin, certificateFile: this.#trusted.certificateFile };
   }
 
-  /** Returns a copy that waits less than `dialMs`, for a caller that will not dial the same address again at once. */
+  /** Returns a copy with a shorter timeout than `dialMs`, for a caller that will not immediately redial the same address. */
   limitedTo(ms: number): Dialer {
     const copy = new Dialer(this.#trusted, this.database);
     copy.#tls = this.#tls;
@@ -71,7 +71,7 @@ export class Dialer {
   }
 }
 
-/** The check follows the connect, because only then is it known where a host name leads. */
+/** Checks the peer after connecting, because only then is it known which address the host name has resolved to. */
 async function dialPlain(endpoint: Endpoint): Promise<Socket> {
   const { host, port, name } = endpoint;
   const socket = await whenConnected(

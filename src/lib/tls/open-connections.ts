@@ -1,8 +1,8 @@
 // Counts the connections of a port that unauthenticated peers can reach, and closes those that stay silent (D6).
 //
 // A connection is silent until the headers of its first request have arrived. One deadline thus covers a
-// missing first byte, a stalled handshake and headers that trickle in. On a full port, a newcomer replaces the
-// oldest silent connection of the address that has the most, so a flood displaces only itself.
+// missing first byte, a stalled handshake and headers that trickle in. On a full port, a new connection evicts the oldest
+// silent connection of the address with the most silent connections, so a flood displaces only itself.
 
 import type { Socket } from "node:net";
 import type { CancelTimer, Clock } from "../clock.ts";
@@ -22,7 +22,7 @@ export class OpenConnections {
   readonly #all = new Map<string, Connection>();
   /** The silent connections by remote address, oldest first. */
   readonly #silent = new Map<string, Set<Connection>>();
-  /** The silent connections that the HTTP server has, by the socket that it sees. */
+  /** The silent connections that have been passed to the HTTP server, keyed by the socket that the server sees. */
   readonly #awaited = new WeakMap<Socket, Connection>();
 
   constructor(clock: Clock, max: number, silentMs: number) {
@@ -79,7 +79,8 @@ export class OpenConnections {
     const group = this.#silent.get(from) ?? new Set();
     if (group.has(connection)) return;
     this.#silent.set(from, group.add(connection));
-    // If this process was paused, the request may be waiting. It is read before the immediate runs.
+    // If this process was paused, the request may already be in the socket's buffer. It is read before the immediate
+    // runs.
     const finalCheck = () => void (group.has(connection) && this.#close(connection));
     const late = () => void setImmediate(finalCheck);
     connection.cancelDeadline = this.#clock.after(this.#silentMs, late);
@@ -107,7 +108,7 @@ export class OpenConnections {
   }
 }
 
-/** Node has no public way from a TLS socket to its TCP socket, but both report the same ends. */
+/** Node has no public API to get from a TLS socket to its TCP socket, but both report the same addresses and ports. */
 function nameOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

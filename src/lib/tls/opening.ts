@@ -46,7 +46,7 @@ export class DialRefused extends Error {
 /** The sockets whose peer only a certificate authority vouches for. It may be a proxy, and not the owner of a pinned key. */
 export const unpinnedSockets = new WeakSet<Socket>();
 
-/** `wasOpen` tells a slow process, whose kernel accepts connections for it, from a firewall. */
+/** `wasOpen` distinguishes a slow process, whose kernel still accepts connections, from a firewall that drops them. */
 function silenceError(ms: number, wasOpen: boolean): Error {
   const message = `no response within ${ms / 1_000} s${wasOpen ? " on an open connection" : ""}`;
   return Object.assign(new Error(message), { code: "ETIMEDOUT", wasOpen });
@@ -57,7 +57,10 @@ function silenceError(ms: number, wasOpen: boolean): Error {
  * would make a starved master spend its CPU on connections that their clients have abandoned (I15).
  */
 export const dialMs = 20_000;
-/** The kernel accepts connections however slow its process is, so a dial that ends here has cost the master nothing. */
+/**
+ * The timeout for the TCP connect. The kernel accepts connections however slow the process is, so a dial that times out
+ * at this stage has cost the master nothing.
+ */
 const acceptMs = 5_000;
 /** Probes keep an idle connection in the tables of firewalls and NAT routers. */
 const keepAliveMs = 15_000;
@@ -91,7 +94,7 @@ export function whenConnected<S extends Socket>(
 ): Promise<S> {
   return new Promise((resolve, reject) => {
     const finalChecks: NodeJS.Immediate[] = [];
-    // If this process was paused, the reply may be waiting. It is read before the immediate runs.
+    // If this process was paused, the reply may already be in the socket's buffer. It is read before the immediate runs.
     const after = (ms: number, poll: () => void) =>
       setTimeout(() => finalChecks.push(setImmediate(poll)), ms).unref();
     const timers = [

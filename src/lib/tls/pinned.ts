@@ -78,7 +78,7 @@ function certificateOf(socket: TLSSocket): string | undefined {
   }
 }
 
-/** `rejectUnauthorized` is written out, or NODE_TLS_REJECT_UNAUTHORIZED=0 would give the token to anybody. */
+/** `rejectUnauthorized` is set explicitly. Otherwise NODE_TLS_REJECT_UNAUTHORIZED=0 would expose the token to any server. */
 function connectPinned({ host, port }: Endpoint, secureContext: SecureContext): TLSSocket {
   const servername = fixedServerName;
   return connect({ host, port, servername, secureContext, rejectUnauthorized: true });
