@@ -1,6 +1,6 @@
 // Decides which stored payloads an app's token and task tokens may use (D20). Payloads are shared by hash and have no
-// owner. So an app knows one if one of its jobs uses it, or if this master has seen it upload it or has told it the
-// hash. To an app, any other payload is missing. Naming the hash in a job of its own must not change that.
+// owner. So a payload is known to an app if one of the app's jobs uses it, or if this master has received it from the app
+// or has sent the app its hash. Any other payload appears missing to the app, even if the app names the hash in a job.
 
 import { appOfJob } from "../../core/apps/scope.ts";
 import type { Request } from "../../core/machine.ts";
@@ -9,7 +9,10 @@ import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { AppScope } from "../../protocol/access/app-scope.ts";
 import { namedByBlocks } from "../deciding/loop/admission.ts";
 
-/** A note matters only until a job uses its payload. Afterwards it saves a search. */
+/**
+ * The limit on remembered pairs of app and hash. Such a note is required only until a job uses the payload. Afterwards it
+ * only saves a search.
+ */
 const notesMax = 50_000;
 
 /**

@@ -1,4 +1,4 @@
-// Who sent a request, and whether a route or a socket admits them (D7).
+// Describes the authenticated sender of a request, and checks whether a route or a socket admits that sender (D7).
 
 import type { IncomingMessage } from "node:http";
 import { hostname } from "node:os";
@@ -25,9 +25,12 @@ export interface Bearer {
   readonly taskToken?: TaskTokenClaims;
   /** The task token's task has ended, and its attempt is still finishing. */
   readonly isAborted?: true | undefined;
-  /** Only the task token of an app has this, which is the number of its worker. */
+  /** The number of the app's worker. It is set only for the task token of an app. */
   readonly appWorker?: number;
-  /** An app's token and a scoped task token have this, with the app's `appOwnerName` as `name`. An admin has it in a mounted dashboard. */
+  /**
+   * Set for an app's token and a scoped task token, whose `name` is then the app's `appOwnerName`. It is also set for an
+   * admin in a mounted dashboard.
+   */
   readonly scope?: AppScope;
 }
 
@@ -133,7 +136,7 @@ export function setBearer(request: Admitted, bearer: Bearer): void {
   request[admitted] = bearer;
 }
 
-/** Throws for a request that has not passed the auth check, so that such a bug opens nothing. */
+/** Throws for a request that has not passed the auth check, so that such a bug fails closed. */
 export function bearerOf(request: Admitted): Bearer {
   return present(request[admitted], "the request's bearer");
 }

@@ -2,7 +2,7 @@
 //
 // - The first use of a token waits until its entry is durable, and so does every refusal. Later uses wait for
 //   nothing, so a named token costs one hash and two lookups.
-// - A token is unknown only after this master has read the journal to its end.
+// - A token is reported as unknown only after this master has read the journal to its end.
 
 import { actingName, tokenStatus } from "../../core/tokens/token-table.ts";
 import { isSessionEnded, type SessionClaim } from "../../core/tokens/session-table.ts";

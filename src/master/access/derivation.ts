@@ -1,5 +1,5 @@
-// What a master and a holder of the database's URL both compute from the cluster's own token (D22). The look-up
-// of a command imports this file, so it loads nothing else of a master.
+// The tokens and signatures that a master and a holder of the database's URL both derive from the cluster's own token
+// (D22). CLI commands import this file to look up their cluster, so it loads no other code of the master.
 
 import { createHmac } from "node:crypto";
 import { secretBytes, tokenPrefix } from "../../protocol/access/token.ts";
@@ -11,22 +11,25 @@ export const signatureHeader = "skein-signature";
 export interface Claim {
   /** Undefined for the CLI. */
   readonly app?: string | undefined;
-  /** Tells the database that the caller has read from its copies, which have the same secrets. */
+  /** Distinguishes the database that the caller has read from copies of that database, which have the same secrets. */
   readonly databaseId: string;
-  /** In a GET, the one that the caller is using. */
+  /** In a GET, the generation that the caller is using. */
   readonly generation?: string | undefined;
 }
 
 export interface Generations {
-  /** The newest one whose token is valid. */
+  /** The newest generation whose token is valid. */
   readonly valid?: string | undefined;
-  /** The one to register, because none is valid for long enough. */
+  /** The generation to register, if no token is valid for long enough. */
   readonly due?: string | undefined;
   /** Refers to the generation in the claim. */
   readonly isRevoked: boolean;
 }
 
-/** A transport takes any bearer without the prefix of a token for the cluster's own, and keeps it from routers. */
+/**
+ * A transport treats any bearer without the token prefix as the cluster's own token, and never sends it to a router. So a
+ * proof needs that prefix too.
+ */
 const proofPrefix = `${tokenPrefix}claim`;
 const termNames = "hash name role invitation shared app queues uses forMs".split(" ");
 
@@ -50,12 +53,17 @@ export class Derivation {
     return `${proofPrefix}.${claim}.${this.#mac("claim", method, claim).toString("base64url")}`;
   }
 
-  /** Without it, a router could name a future generation, and would be sent that token. */
+  /**
+   * Without this signature, a router could forge a response that names a future generation, and would be sent that token.
+   */
   signResponse(proof: string, body: string): string {
     return this.#mac("response", proof, body).toString("base64url");
   }
 
-  /** For a new token. Without it, whoever has seen the CLI's token could create one that never expires. */
+  /**
+   * Signs the terms of a new token. Otherwise anyone who has seen the CLI's token could create a token that never
+   * expires.
+   */
   signTerms(bearerHash: string, terms: Readonly<Record<string, unknown>>): string {
     // The master has filled in the default `false`.
     const values = termNames.map((name) => terms[name] || null);

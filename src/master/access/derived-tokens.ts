@@ -1,7 +1,8 @@
 // Decides which generation of a derived token is in use, and which one may be registered next (D22).
 //
 // - A generation is the hour on the master's clock and a number, so callers that ask together get the same one.
-// - No generation is due twice. Within its hour the table remembers it, because no token is forgotten for a day.
+// - No generation is due twice. The token table remembers it throughout its hour, because tokens are kept for at least a
+//   day.
 // - The expiry follows from the hour, so a late registration extends nothing.
 
 import type { State, Token } from "../../core/state.ts";
@@ -32,14 +33,18 @@ export class DerivedTokens {
     const isRevoked = Boolean(generation && tokens.get(this.hash(app, generation))?.ended);
     const leftMs = newest ? (newest.untilWall || Infinity) - wall : 0;
     if (leftMs > limits.derivedTokenMs / 2) return { valid, isRevoked };
-    // By this count, a revocation also voids a registration that is still on its way.
+    // Numbering starts at the count of ended tokens, so a revocation also invalidates a registration that is still in
+    // flight.
     for (let number = own.filter(({ ended }) => ended).length; ; number++) {
       const due = `${Math.floor(wall / hourMs)}.${number}`;
       if (!tokens.has(this.hash(app, due))) return { valid, due, isRevoked };
     }
   }
 
-  /** Whether the CLI has no other token than this, which is not registered yet. It may then read. */
+  /**
+   * Whether `hash` is the CLI's next token, which is not registered yet, and the CLI has no valid token. Such a token may
+   * read.
+   */
   isPending(state: Table, hash: string, wall: number): boolean {
     const { valid, due } = this.generations(state, {}, wall);
     return valid === undefined && due !== undefined && hash === this.hash(undefined, due);
@@ -49,7 +54,7 @@ export class DerivedTokens {
     return hashOfSecret(this.derivation.secret(app, generation));
   }
 
-  /** The cluster's own token may have been replaced since. */
+  /** Whether the token derives from the cluster's current token, which may have been replaced since the registration. */
   #isOurs(token: Token): boolean {
     return token.hash === this.hash(token.scope?.app, generationOf(token) ?? "");
   }

@@ -1,4 +1,4 @@
-// Tells this master's database from its copies, which have the same journal id, secrets and addresses (M12).
+// Distinguishes this master's database from its copies, which have the same journal id, secrets and addresses (M12).
 //
 // A database's id changes with a restart or a failover. Every id that this master has read stays valid, so those
 // events disconnect nobody. An unknown id is refused only after another read.
@@ -12,7 +12,7 @@ export const otherDatabase: Problem = toProblem(
     hint: "Look up the masters in the database again.",
   }),
 );
-/** They go with `otherDatabase`, and tell it from a refusal of the Host header. */
+/** These headers accompany the `otherDatabase` error, and distinguish it from a refusal of the Host header. */
 export const otherDatabaseHeaders = new Map([[databaseHeader, "other"]]);
 
 export class OwnDatabase implements DatabaseBinding {

@@ -1,5 +1,5 @@
-// Reads what the masters have left in their database for clients: their addresses and the cluster's token (D22).
-// It only reads, on one connection that is closed afterward. Secrets are only in results, which no server logs.
+// Reads what the masters publish in their database for clients: their addresses and the cluster's token (D22). It uses
+// one connection, only reads, and closes it afterward. Secrets appear only in query results, which no server logs.
 
 import { JournalHalt } from "../../journal/halt.ts";
 import { Logins } from "../../journal/logins.ts";

@@ -35,7 +35,7 @@ export function unseal(clusterToken: string, name: string, sealed: string): stri
   try {
     return Buffer.concat([decipher.update(bytes.subarray(bodyAt)), decipher.final()]).toString();
   } catch {
-    // The tag does not fit, which is the only way that `final` fails.
+    // The authentication tag does not match, which is the only way that `final` fails.
     return undefined;
   }
 }

@@ -1,8 +1,8 @@
 // Finds the bearer of a task token in this master's own state (D12).
 //
 // - The state says which worker process runs the attempt, and so which key must have signed the task token.
-// - A task token is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
-//   ended could continue with the task token of a service or a job that they started earlier.
+// - A task token never has more rights than the person in whose name it acts. Otherwise somebody whose tokens were
+//   revoked could continue with the task token of a service or a job that they started earlier.
 // - The task token of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
 // - A worker that registered with an app's token signs only scoped task tokens, which end with that token (D19).
 // - As with tokens, a task token is refused only after this master has read the journal to its end.
@@ -30,7 +30,7 @@ interface TaskTokensPorts extends BearersPorts {
   readonly blocked: {
     block(state: State, taskToken: TaskTokenClaims, error: SkeinError): SkeinError;
   };
-  /** Without one, the outbox's name can only be that of a person. */
+  /** Whether the cluster has an outbox. If it has none, the outbox's name can only belong to a person. */
   readonly hasOutbox: boolean;
 }
 
@@ -43,9 +43,9 @@ export class TaskTokens {
   readonly #vouchers = new WeakMap<Job, string>();
   readonly #appClaims = new WeakMap<WorkerInfo, TaskTokenClaims>();
   readonly #keys = new WeakMap<WorkerInfo, string>();
-  /** The recent passes by their text. Each step of an attempt comes with the same one. */
+  /** Recently parsed task tokens, by their text. Every step of an attempt sends the same task token. */
   #parsed = new Map<string, TokenParts>();
-  /** The worker process whose signature the secret of a parsed pass is known to be. */
+  /** For the secret of each parsed task token, the worker process that is known to have signed it. */
   readonly #signers = new WeakMap<Uint8Array, WorkerInfo>();
 
   constructor(clusterToken: string, ports: TaskTokensPorts) {
@@ -86,7 +86,7 @@ export class TaskTokens {
     return found;
   }
 
-  /** Says whether a task token that was admitted is still good. */
+  /** Whether a task token that was admitted earlier is still valid. */
   isValid(state: State, taskToken: TaskTokenClaims, isAborted = false): boolean {
     const running = runningAttempt(state, taskToken);
     if (running?.isAborted !== isAborted) return false;
@@ -116,7 +116,10 @@ export class TaskTokens {
     return { hash: undefined, taskToken, isAborted, name, party: "pass" };
   }
 
-  /** The task token acts as the app. In the name of the job's sender, it could replace that sender's unique jobs. */
+  /**
+   * The task token acts as the app. If it acted in the name of the job's sender, it could replace that sender's unique
+   * jobs.
+   */
   #scopedBy({ tokens }: State, hash: string): Required<Pick<Bearer, "name" | "scope">> | undefined {
     const token = tokens.get(hash);
     if (!token?.scope || checkToken(token, this.#ports.clock.wall())) return undefined;
@@ -193,7 +196,7 @@ function workerLost(id: string): SkeinError {
   return new SkeinError("stalled", message, { hint: "Check the worker's log.", retryAfter: 1 });
 }
 
-/** This answer lacks `ended`, because a new token of that name makes the task token good again. */
+/** This error omits `ended`, because a new token with that name makes the task token valid again. */
 function personGone(name: string): SkeinError {
   const message = `This task token acts on behalf of ${name}, who no longer has a token that can submit jobs.`;
   return new SkeinError("unauthorized", message, {

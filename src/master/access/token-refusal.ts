@@ -5,7 +5,7 @@ import type { Token, TokenEnd } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model/cluster.ts";
 
-/** This answer lacks `ended`, so a worker keeps asking (D9). */
+/** This error omits `ended`, so a worker keeps retrying (D9). */
 export function unknownToken(): SkeinError {
   return new SkeinError("unauthorized", "The request's token does not belong to this cluster.");
 }
@@ -18,8 +18,8 @@ export function unregisteredToken(): SkeinError {
 }
 
 /**
- * Returns undefined if the token is valid. Workers and gateways exit permanently when they read `ended`, so they get
- * it for an end date only when the clock is believed (T4). Until then they keep asking.
+ * Returns undefined if the token is valid. Workers and gateways exit permanently when they read `ended`, so an expired
+ * token gets that flag only once the clock is trusted (T4). Until then they keep retrying.
  */
 export function tokenRefusal(
   token: Token,

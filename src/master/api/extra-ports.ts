@@ -1,5 +1,6 @@
-// What a master opens before it has its state: the proxy or public port (D14), and a startup server on its own port (D15). A start
-// on PostgreSQL may wait for the database or for a download, and a platform ends a container that fails /livez.
+// The ports that a master opens before it has loaded its state: the proxy or public port (D14), and a startup server on
+// its own port (D15). A start on PostgreSQL may wait for the database or for a download, and a platform kills a container
+// that fails /livez.
 
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
@@ -68,7 +69,7 @@ export class ExtraPorts implements AsyncDisposable {
     return server.on("clientError", clientErrorHandler);
   }
 
-  /** A port may still belong to a master that is ending. If it stays taken, a later step says so. */
+  /** A port may still belong to a master that is shutting down. If it stays in use, a later step reports the error. */
   async openEarly(): Promise<void> {
     const unlessTaken = (error: unknown) => isPortTaken(error) || withSkeinCode(error);
     await this.#openProxy().catch(unlessTaken);
@@ -101,7 +102,7 @@ export class ExtraPorts implements AsyncDisposable {
     if (!hasTls) this.#log.warn("proxy port is listening on loopback only", { port, todo });
   }
 
-  /** Only probes get an answer. So workers, clients and this master's own duplicate check find nobody here. */
+  /** Serves only probes. So to workers, clients and this master's own duplicate check, no master is running here yet. */
   async #openStartupServer(): Promise<void> {
     const { hasTls, host, port, certificate } = this.#plan;
     const http = createHttpServer((request, response) => {
@@ -111,7 +112,8 @@ export class ExtraPorts implements AsyncDisposable {
       this.#startupServer = { close: () => closeServer(http) };
       return void (await listenOn(http, host, port));
     }
-    // The cluster's key may be in the database, and a probe checks none.
+    // The cluster's key may still be in the database. A temporary key suffices, because probes do not verify
+    // certificates.
     const key = newKey();
     const tls = certificate?.pair ?? { key, certificate: certificateFor(key) };
     const times = { clock: systemClock, silentMs: limits.silentConnectionMs };

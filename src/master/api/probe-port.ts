@@ -1,5 +1,6 @@
-// The platform's PORT of a master without a public address. It serves the probes in plain HTTP, and tells every other
-// caller what is missing. No request reaches the API, because a router may expose this port to the internet.
+// Listens on the platform's PORT for a master without a public address. It serves the probes in plain HTTP, and explains
+// the missing setting to any other caller. No request reaches the API, because a router may expose this port to the
+// internet.
 
 import type { Log } from "../../lib/log.ts";
 import { listenOn } from "../../lib/port/listen-on.ts";

@@ -78,7 +78,10 @@ export class Wire<Sent, Received> {
     this.#clock.after(1_000, () => this.#socket.terminate());
   }
 
-  /** Sends a WebSocket ping. Unlike a frame that was already under way, its pong proves that the peer lives. */
+  /**
+   * Sends a WebSocket ping. Its pong proves that the peer is alive now, whereas any other frame may have been sent
+   * earlier.
+   */
   ping(withinMs: number, done: (answered: boolean) => void): void {
     const socket = this.#socket;
     if (socket.readyState !== WebSocket.OPEN) return done(false);
@@ -94,7 +97,7 @@ export class Wire<Sent, Received> {
     const onPong = (data: Buffer) => {
       if (Number(data.toString()) >= number) end(true);
     };
-    // If this process was stalled, the pong may be waiting. It is read before the immediate runs.
+    // If this process was stalled, the pong may already be in the socket's buffer. It is read before the immediate runs.
     const cancel = this.#clock.after(withinMs, () => (finalCheck = setImmediate(giveUp)));
     // Any number of clones may be waiting for this one answer.
     socket.setMaxListeners(0).on("pong", onPong).on("close", giveUp).ping(String(number));
@@ -121,7 +124,7 @@ export class Wire<Sent, Received> {
     this.#queue = [];
     let from = 0;
     let bytes = 0;
-    // The last message ends a frame whatever it weighs.
+    // The last message ends a frame regardless of its size.
     for (const [i, message] of queue.slice(0, -1).entries()) {
       bytes += this.#options.weight?.(message) ?? weightDefault;
       if (bytes < limits.frameBytesMax / 4) continue;

@@ -107,7 +107,10 @@ function errorFilterOf(item: TaskActivity): string | undefined {
 /** A shorter time would turn the first few jobs into a high rate. */
 const coveredMinMs = 10_000;
 
-/** No named job is older than the first deploy. Earlier jobs show that the state has dropped that version. */
+/**
+ * The time span that the counts cover. It starts at the first deploy, because no named job is older. If there are earlier
+ * jobs, the state has dropped the first version, and the span is the entire series.
+ */
 function coveredMs({ from, stepMs, items }: TaskSeries, firstDeploy: number, now: number): number {
   const stepsBefore = Math.max(0, Math.floor((firstDeploy - from) / stepMs));
   const hasEarlierJobs = items.some(({ enqueued }) => totalOf(enqueued.slice(0, stepsBefore)) > 0);

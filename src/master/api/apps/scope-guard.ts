@@ -30,7 +30,7 @@ export function guardScope(
   }
   if (filtered.has(name) && isObject(query)) {
     const filter = typeof query["filter"] === "string" ? query["filter"] : "";
-    // The term comes first, where an open quote in the filter cannot swallow it.
+    // The app's term comes first, so that an unclosed quote in the caller's filter cannot swallow it.
     Object.assign(query, { filter: `${isTerm("app", scope.app)} ${filter}` });
   }
   if (!isObject(params)) return undefined;

@@ -1,5 +1,4 @@
-// GET /v1/jobs/:job/graph: the jobs that are connected to this one by dependencies, the jobs above it, and its
-// children.
+// GET /v1/jobs/:job/graph: the jobs that are connected to this job by dependencies, its ancestors, and its children.
 
 import type { Job, State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
@@ -30,7 +29,7 @@ export async function handleGraph(context: ApiContext, call: Call<"graph">): Pro
   return view.childOf || view.children ? withFamily(context, view, graph) : graph;
 }
 
-/** Adds the jobs above this one, and its first children. They may be retired. */
+/** Adds the job's ancestors and its first children. They may be retired. */
 async function withFamily(
   context: ApiContext,
   view: JobView,

@@ -35,7 +35,7 @@ export async function handleBeginDrill(
   return { lostAfterMs, term: await readState(master, ({ term }) => term), standby };
 }
 
-/** The faults of an app's own code can stay reported for days, and make no hand-over risky. */
+/** Alerts about an app's own code can stay open for days, and do not make a handover risky. */
 function isOfApp({ name, facts }: Alert): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
   return (
@@ -94,7 +94,8 @@ export async function handleEndDrill(
   { master, requests }: ApiContext,
   { bearer, params: { drill: id }, reply }: Call<"endDrill">,
 ): Promise<RouteResponse<"endDrill">> {
-  // A worker ends its drill if the command was killed. Its token ends with the first batch.
+  // A drill's worker ends the drill if the command was killed. The first batch ends its token, which must not abort this
+  // request.
   if (drillWorkers(id).includes(bearer.name)) requests.spare(reply.raw);
   else requireAccess(bearer, { may: may.operate, act: "end a drill" });
   const request = { kind: "endDrill", id, by: bearer.name } as const;

@@ -8,7 +8,7 @@ export async function handleDemand(
   { master, reads }: ApiContext,
   { query }: Call<"demand">,
 ): Promise<DemandView> {
-  // A scaler keeps its workers after an error, but would remove them by a stale number.
+  // A scaler keeps its workers after an error, but a stale number could make it remove them.
   await reads.ready({ strong: true });
   return readState(master, (state, time) => master.pools.demand(query, state, time));
 }

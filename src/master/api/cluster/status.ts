@@ -109,7 +109,8 @@ export function archiveView(master: Master): Omit<StatusView["archive"], "gaps">
   const { archive, archiveBytesMax: bytesMax, retentionClock } = master;
   const { bytes, prunedUntil } = archive.extent;
   const limit = archiveLimit(master);
-  // After the size was raised, the archive covers too little for a while, but its size no longer cuts it.
+  // After the size limit was raised, the archive covers too short a time for a while, but the limit is no longer the
+  // cause.
   const cutBySize =
     prunedUntil > retentionClock.wall() - limits.archiveMs && isAtLimit(archive.extent, limit);
   const since = prunedUntil > 0 && { since: new Date(prunedUntil).toISOString() };
@@ -175,7 +176,7 @@ function countTasks(state: State): TaskCounts {
 export function healthVerdict(master: Master, state: State, time: number): string {
   const problems = attentionOf(master, state, time).map(({ text }) => text);
   if (problems.length > 0) return problems.join(" ");
-  // An absence becomes a problem only once it has lasted, but the status lists it immediately.
+  // An absent master raises an alert only after some time, but the status lists it immediately.
   const awaited = othersOf(master, state).away.map(
     (id) => `Waiting for master ${id} to reconnect.`,
   );

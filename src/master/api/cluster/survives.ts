@@ -8,7 +8,7 @@ import { standbysOf } from "../../masters/peers/addresses.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { storeView, bucketText, databaseText } from "./store-status.ts";
 
-/** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
+/** A cluster on several machines can look redundant, so this warning is shown if the cluster has a TLS key. */
 const oneDisk =
   "If the master's disk fails, the cluster is lost: run `skein backup` on another machine, or move the journal to etcd or PostgreSQL.";
 
@@ -56,7 +56,7 @@ function hasMoved({ loop }: Master): boolean {
   return loop.peek(({ moved }) => moved !== null);
 }
 
-/** Counts machines, because the masters of one machine die together. Their addresses tell machines apart. */
+/** Counts machines by the masters' addresses, because the masters of one machine fail together. */
 function machinesText(master: Master): string {
   const { identity, journal, loop } = master;
   const begin = loop.peek(({ trimIndex }) => trimIndex - 1);
@@ -74,14 +74,14 @@ function machinesText(master: Master): string {
   const masters = `Masters are running on ${machines} machines`;
   if (!members) return `${masters}; the number of etcd members is unknown.`;
   if (members < 3) return `${masters}, but etcd cannot lose any member: it has only ${members}.`;
-  // With a master on every member's machine, nothing else shows that a member is out.
+  // If every etcd member's machine has a live master, only this check shows that a member is down.
   const [silent] = machines < members ? [] : (journal.silentMembers ?? []);
   if (silent !== undefined) {
     return `${masters}, but etcd is not responding at ${silent}, so another failure may stop the cluster.`;
   }
   const risk = riskOfBlobs(master);
   if (risk !== undefined) return `${masters}, but ${risk}.`;
-  // The machine of an absent master has usually taken a member of etcd with it.
+  // If a master's machine is down, it has usually taken an etcd member down with it.
   const can = machines < members ? `, if all ${members} etcd members are up` : "";
   return `Can lose 1 of ${machines} machines${can}.`;
 }

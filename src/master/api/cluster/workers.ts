@@ -192,7 +192,10 @@ export async function handleForgetWorker(
   return { id, done: true };
 }
 
-/** A worker that has just gone would be refused only because the leader is still counting. */
+/**
+ * Waits until the leader has counted the last copies on a worker that has just left. Otherwise the request would be
+ * refused only because that count is pending.
+ */
 async function lastCopiesCounted({ blobs, loop }: Master, number: number): Promise<void> {
   const isCounting = () => {
     const isHere = !loop.peek(({ away }) => away.has(number));

@@ -24,7 +24,7 @@ export async function handlePayloadCopies(
   throw master.relay.finder.mayReturn(hash) ?? unknown;
 }
 
-/** Sends the client to the leader, and gives a new leader a moment to hear from its workers. */
+/** Redirects the client to the leader, and waits briefly for a new leader to receive its workers' lists of blobs. */
 export async function requireLists(master: Master): Promise<void> {
   if (master.loop.leads) await listsKnown(master);
   if (!master.loop.leads) throw notLeading(master);

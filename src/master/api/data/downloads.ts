@@ -117,13 +117,13 @@ async function sizeFor(
   let size: number | undefined;
   if (isDiskOnly(master, request)) size = payloads.size(hash);
   else if (request.method === "HEAD" && request.routeOptions.url === routes.payload.path) {
-    // A worker sends HEAD before each upload. It must not wait, and it must upload what is away.
+    // A worker sends HEAD before each upload. It must not wait, and must upload a payload whose holders are unreachable.
     size = await relay.finder.size(hash, { silenceMsMax: 0 });
     if (size !== undefined && blobs.has(hash)) blobs.touch(hash);
     // A report that had to wait for the store would hold up all later ones of its worker.
     else if (master.objects.database && !master.store?.has(hash)) size = undefined;
     else size = loop.leads ? payloads.size(hash) : size;
-    // An upload that the store has refused must come again, or its outcome would not wait (O15).
+    // An upload that the store has refused must be repeated. Otherwise its outcome would not wait for the store (O15).
     if (blobs.isDueInStore(hash) && !loop.peek((state) => state.payloads.has(hash)))
       size = undefined;
   } else {
@@ -135,7 +135,7 @@ async function sizeFor(
   return size;
 }
 
-/** Only the leader can tell that nobody has a payload, so a standby redirects to it. */
+/** Only the leader can determine that no copy of a payload exists, so a standby redirects to it. */
 function missing(master: Master, message: string): SkeinError {
   if (!master.loop.leads) return notLeading(master);
   return new SkeinError("not_found", message, {

@@ -42,13 +42,13 @@ async function keep(
   const asked = askedBy(call);
   const forMs = timeOf(call.query.for);
   checkCapacity(master, call.bearer);
-  // The decision checks this again. Here it saves a wasted upload.
+  // The core checks this again when it decides the request. Checking early avoids a wasted upload.
   const now = { wall: clock.wall(), memory: master.memory.masters() };
   const refusal = master.loop.peek((state) => checkKeep({ state, ...now }, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
   const key = keyOf(call, `${forMs} ${value}`);
-  // Only the decision checks this, because it alone recognizes a request that was resent.
+  // Only the core checks this, because only the core can recognize a resent request.
   const isNew = call.query.replace === "0";
   const request = {
     kind: "keep",

@@ -1,5 +1,5 @@
-// GET /v1/attempt/saves and PUT /v1/attempt/saves/:step: an attempt leaves a value for the next one (R8). A
-// saved value is stored as a kept value is.
+// GET /v1/attempt/saves and PUT /v1/attempt/saves/:step: an attempt saves a value for the next attempt (R8). A saved
+// value is stored in the same way as a kept value.
 
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { present } from "../../../core/invariants.ts";
@@ -23,7 +23,7 @@ export async function handleSave(
   const asked = { ...present(call.bearer.taskToken, "the task token required by the route"), step };
   if (!master.loop.leads) throw notLeading(master);
   checkCapacity(master, call.bearer);
-  // The decision checks this again. Here it saves a wasted upload.
+  // The core checks this again when it decides the request. Checking early avoids a wasted upload.
   const refusal = master.loop.peek((state) => checkSave(state, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, `step-${step}`);

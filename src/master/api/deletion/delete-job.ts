@@ -1,6 +1,7 @@
 // DELETE /v1/jobs/:job: cancels a job, and removes it with its children and retries (A9).
 //
-// The job itself goes in the last request. So if the leader dies in between, a repeat still finds the rest by it.
+// The job itself is removed last. So if the leader dies halfway, a repeated request can still find the remaining
+// relatives.
 
 import {
   checkDeletion,
@@ -33,7 +34,10 @@ export interface FilteredCleanup extends Omit<Cleanup, "above"> {
   readonly matched: ReadonlySet<number>;
 }
 
-/** A job that a cleanup keeps for as long as a related job. Nothing is wrong, and waiting changes nothing. */
+/**
+ * The error for a job that a cleanup keeps for as long as a related job exists. It is not a failure, and retrying does
+ * not help.
+ */
 export class KeptWithRelative extends SkeinError {
   constructor(message: string) {
     super("conflict", message);
@@ -58,7 +62,7 @@ export async function handleDeleteJob(
 
 /** @throws SkeinError `conflict` before anything has changed, or `not_found` */
 async function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
-  // A retry that came between the search and the removal would keep the job's input.
+  // Hold the id's lock, because a retry created between the search and the removal would keep the job's input.
   const found = await currentHead(context, asked);
   const { jobs, kin } = await holdingIdOf(context, found, () =>
     deleteWithKin(context, asked, actor),
@@ -174,7 +178,10 @@ async function previewDeletion(context: ApiContext, asked: number): Promise<Dele
   return { jobs: kin.length, runs, callerId };
 }
 
-/** Each request checks its own slice. That alone could refuse a large family when half of it is gone. */
+/**
+ * Checks all slices up front. Each request checks only its own slice, and so could refuse a large family that is already
+ * half deleted.
+ */
 async function checkAll(
   master: Master,
   kin: readonly Member[],

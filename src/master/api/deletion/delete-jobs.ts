@@ -51,7 +51,7 @@ export async function handleDeleteJobs(
       // A client that deletes in parts ignores their notes.
       if (error instanceof KeptWithRelative && hadEnded(job) && body.limit === undefined)
         skipped.set(job.id, error.message);
-      // It has gone with its parent, or with the job that it retries.
+      // The job was already deleted together with its parent, or with the job that it retries.
       if (!isNotFound(error)) throw error;
     });
     return {};
@@ -97,7 +97,8 @@ async function predicted(
 
 async function inRounds(fitting: readonly Match[], deleteOne: (job: Match) => Promise<object>) {
   const items = new Map((await changeAll(fitting, deleteOne)).map((one) => [one.id, one]));
-  // What needed a job may be gone by now. One at a time and newest first, a whole chain goes in one round.
+  // A job that blocked a deletion may be gone by now. Deleting one at a time, newest first, removes an entire chain in
+  // one round.
   for (let before = Infinity; ;) {
     const refused = fitting.filter(({ id }) => items.get(id)?.code === "conflict");
     if (refused.length === 0 || refused.length === before) break;

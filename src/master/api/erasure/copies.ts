@@ -1,4 +1,5 @@
-// Says when the last copy of deleted jobs expires, by the leader's settings. A time that nothing guarantees is not given.
+// Computes from the leader's settings when the last copy of deleted jobs expires. It reports a time only if that is
+// guaranteed.
 
 import { limits } from "../../../protocol/limits.ts";
 import type { ErasureView } from "../../../protocol/routes/tenant-routes.ts";
@@ -21,11 +22,12 @@ export function expiryOfCopies(
 ): Pick<ErasureView, "copiesExpireAt" | "copiesKept"> {
   const copiesKept = whyKept(facts);
   if (copiesKept !== undefined) return { copiesExpireAt: null, copiesKept };
-  // Batches go only up to a snapshot, which is a day apart from the next, and may itself take a day to be requested.
+  // Batches are pruned only up to a snapshot. Snapshots are a day apart, and it may take another day until one is
+  // requested.
   const historyMs = limits.historyMs + 2 * dayMs;
   // A segment of logs spans a day.
   const onDiskMs = Math.max(historyMs, limits.logsMs + dayMs);
-  // Two checkpoints name the history, and the newer one may be about to be replaced.
+  // Two checkpoints refer to the history, and the newer one may be about to be replaced.
   const storedMs = facts.hasCheckpoints ? historyMs + 3 * limits.clusterCheckpointMs : 0;
   const trashMs = Math.max(0, ...(facts.store?.locations.map(({ graceMs }) => graceMs) ?? []));
   const ms = Math.max(onDiskMs, Math.max(storedMs, limits.payloadGraceMs) + trashMs);

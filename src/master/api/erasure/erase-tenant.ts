@@ -75,7 +75,7 @@ export async function handleEraseTenant(
   }
 }
 
-/** It is the same for all requests of one call, which differ in their waits. */
+/** Identifies the client's call. The result is the same for all requests of one call, although their waits differ. */
 function callOf(call: Call<"eraseTenant">): string | undefined {
   const key = sentKeyOf(call);
   return key && hash("sha256", JSON.stringify([call.bearer.name, key, call.body]), "base64url");
@@ -98,7 +98,10 @@ function targetOf(state: State, call: Call<"eraseTenant">): ErasureTarget {
   return target;
 }
 
-/** A caller must not take the erasure of one app's share for that of the whole tenant. */
+/**
+ * Returns the app to which the erasure is limited. A caller must not mistake the erasure of one app's jobs for that of
+ * the entire tenant.
+ */
 function appOf(state: State, call: Call<"eraseTenant">): string | null {
   const { tenant, app } = call.body;
   const own = ownAppOf(state, call.bearer);
@@ -164,7 +167,7 @@ async function beginOnce(
   return undefined;
 }
 
-/** Returns what it has found. */
+/** A dry run returns the counts of what would be erased. Otherwise this begins the erasure, and returns zero counts. */
 async function begin(
   { master }: ApiContext,
   call: Call<"eraseTenant">,
@@ -184,7 +187,7 @@ async function begin(
   return nothing;
 }
 
-/** Returns their number. An undo that comes to be owed after this check is run. @throws SkeinError `conflict` */
+/** Returns the number of jobs. An undo that becomes due after this check will run. @throws SkeinError `conflict` */
 async function checkJobs(master: Master, target: ErasureTarget, { undos, dryRun }: Body) {
   const { archive } = master;
   requireWholeArchive(archive, target);

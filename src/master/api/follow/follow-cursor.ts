@@ -1,4 +1,5 @@
-// What a follower has been shown. No master remembers that, so the cursor must say it in a few numbers (E5).
+// The cursor that records what a follower has received. Masters keep no state per follower, so a few numbers must
+// describe it (E5).
 
 import { parsePositionText, positionText } from "../../../protocol/headers/own-headers.ts";
 import type { FollowWindow } from "../../storage/archive/tenant-jobs.ts";
@@ -6,15 +7,15 @@ import type { FollowWindow } from "../../storage/archive/tenant-jobs.ts";
 export interface FollowCursor {
   /** The reader knows of every end up to this batch, among the jobs up to `last`. */
   readonly position: NonNullable<ReturnType<typeof parsePositionText>>;
-  /** It never changes, so a job that was shown stays in it until it is deleted. */
+  /** The window never changes, so a job that was sent stays in it until the job is deleted. */
   readonly window: FollowWindow;
-  /** New jobs are shown in the order of their numbers, so the reader has all in the window up to this one. */
+  /** New jobs are sent in the order of their numbers, so the reader has every job in the window up to this number. */
   readonly last: number;
-  /** The checksum of those jobs. If the archive has another, one of them has been deleted. */
+  /** The checksum of those jobs. If the archive's checksum differs, one of them has been deleted. */
   readonly sum: number;
 }
 
-/** The time tells a job from one that has its number after a restore. */
+/** The checksum includes the time, which distinguishes a job from another that gets the same number after a restore. */
 export function withJob(sum: number, job: { number: number; created: number }, sign = 1): number {
   return (sum + sign * (job.number + job.created)) >>> 0;
 }

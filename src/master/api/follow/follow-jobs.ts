@@ -12,7 +12,8 @@ export async function handleFollowJobs(
 ): Promise<typeof answered> {
   const { tenant, sinceMs, cursor = "" } = call.query;
   await context.reads.ready({ strong: true });
-  // Once the response has begun, a reader could not tell a broken archive from a dropped connection.
+  // Check the archive first. Once the response has begun, a reader could not distinguish a broken archive from a dropped
+  // connection.
   await context.master.archive.jobRows([]);
   // A browser cannot correct its cursor, and a `reset` gives any reader the true list.
   const after = parseCursor(String(call.request.headers["last-event-id"] || cursor));

@@ -120,7 +120,10 @@ export class Follower implements FeedReader, Disposable {
     await this.#write(this.#event({ kind: "synced" }));
   }
 
-  /** Sends what may have changed among the jobs that the reader has. Returns false if it has others than the archive. */
+  /**
+   * Sends the possible changes to the jobs that the reader has. Returns false if its set of jobs differs from the
+   * archive's.
+   */
   async #refresh(): Promise<boolean> {
     const { position, last, sum } = this.#at;
     let found = 0;
@@ -178,7 +181,10 @@ export class Follower implements FeedReader, Disposable {
     return isAtEnd;
   }
 
-  /** A new job is sent at its first offset, which keeps the order of the numbers, and any other at its last. */
+  /**
+   * A job may be in the log several times. A new job is sent at its first offset, which keeps new jobs in the order of
+   * their numbers. Any other job is sent at its last offset.
+   */
   #isDue({ snapshot: { number, app }, deleted, lastOffset }: LoggedJob): boolean {
     const { last, window } = this.#at;
     if (this.#wanted.app !== undefined && app !== this.#wanted.app) return false;
@@ -219,7 +225,10 @@ export class Follower implements FeedReader, Disposable {
     return writeEvents(this.#context, this.#body, Buffer.from(text));
   }
 
-  /** Only the leader has progress. The reader learns of either change when it reconnects. */
+  /**
+   * Ends the stream if this master has lost leadership, because only the leader has progress, or if a second app has
+   * appeared. The reader learns the cause when it reconnects.
+   */
   #check(): void {
     const { loop } = this.#context.master;
     const hasOtherApp = this.#wanted.app === undefined && loop.peek(({ apps }) => apps.size > 1);

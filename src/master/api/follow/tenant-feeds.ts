@@ -156,7 +156,7 @@ export class TenantFeeds implements TenantWatcher {
     }
   }
 
-  /** The change of a job in `changed` is not durable yet. Its batch will bring the progress too. */
+  /** Skips a job in `changed`, because its change is not durable yet. That job's batch will deliver the progress too. */
   #onProgress(state: State, job: number): void {
     if (!this.#watched.changed.has(job)) this.#append(state, [job]);
   }
@@ -174,7 +174,7 @@ export class TenantFeeds implements TenantWatcher {
     this.#announce(grown);
   }
 
-  /** Only the archive knows whose job a retired one is. This read precedes the batch that removes the rows. */
+  /** Only the archive knows the tenant of a retired job. This read precedes the batch that removes the rows. */
   async #appendDeleted(numbers: readonly number[], index: number): Promise<void> {
     const grown = new Set<TenantLog>();
     for (const row of await this.#master.archive.jobRows(numbers)) {
@@ -204,7 +204,7 @@ export class TenantFeeds implements TenantWatcher {
       const longest = this.#logs
         .values()
         .reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
-      // Dropping all would make every reader of the tenant pay for its slowest.
+      // Drop only half of the log. Dropping all of it would penalize every reader of the tenant for the slowest reader.
       this.#entries -= longest.dropBefore(Math.ceil((longest.start + longest.end) / 2));
     }
   }

@@ -79,10 +79,10 @@ async function workOfTask(archive: Archive, hook: string, occurrence: Seen): Pro
   };
 }
 
-/** What leaves the cluster has no input, no labels and no stack. */
+/** An event that leaves the cluster contains no input, labels or stack trace. */
 async function exampleOf(archive: Archive, hook: string, occurrence: Seen): Promise<HookEvent> {
   if ("trouble" in occurrence) return alertEvent(hook, occurrence);
-  // People need the call most when the disk is full, so an archive error only omits the details.
+  // The notification matters most when the disk is full, so an archive error only omits the details.
   const found = await findEnded(archive, occurrence).catch(() => undefined);
   const { callerId, queue, reason, error } = found?.facts ?? {};
   const cut = (text: unknown) => firstLine(String(text)).slice(0, limits.webhookTextMax);

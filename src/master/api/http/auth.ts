@@ -60,9 +60,9 @@ export interface AuthOptions {
 }
 
 /**
- * Returns the problem for a refused request. Otherwise `bearerOf(request)` says who came. The result is a
- * promise only if the check has to wait for the journal, and that promise never rejects. A socket passes
- * its `access`; that of a route is checked after routing (guard.ts).
+ * Returns the problem for a refused request. Otherwise `bearerOf(request)` returns the sender. The result is a promise
+ * only if the check has to wait for the journal, and that promise never rejects. A socket passes its `access`, whereas
+ * the access of a route is checked after routing (guard.ts).
  */
 export type AuthCheck = (
   request: IncomingMessage,

@@ -59,7 +59,7 @@ const submits = new Set<RouteName>(["submit", "submitJobs", "enqueue"]);
 
 /** Every route but a GET runs `asLeader`, unless it is listed here. */
 const unconfirmed = new Set<RouteName>([
-  // These confirm the lead themselves.
+  // These routes confirm leadership themselves.
   ...submits,
   "keep",
   "namedResults",
@@ -76,7 +76,8 @@ const unconfirmed = new Set<RouteName>([
   "postPayload",
   "checkUpload",
   "putSmallPayloads",
-  // These concern the sender's own attempt. One that is over for an old leader is over for its successor, too.
+  // These concern the sender's own attempt. An attempt that a deposed leader sees as ended has ended for its successor
+  // too.
   "attemptSteps",
   "waits",
   "save",
@@ -86,7 +87,7 @@ const unconfirmed = new Set<RouteName>([
 
 /** Every other route that runs `asLeader` has receipts. These recognize a resend by the state alone. */
 const withoutReceipts = new Set<RouteName>([
-  // Their wait ends with its connection, so a resend must wait for itself.
+  // Their wait ends when the connection closes, so a resend must do its own waiting.
   "setService",
   "removeService",
   // Its caller repeats it to learn what has happened since.

@@ -1,4 +1,4 @@
-// Keeps a master from giving a final answer to a changing request out of a stale state (L5).
+// Keeps a master from sending a final response to a mutating request on the basis of stale state (L5).
 //
 // The journal rejects the batches of a deposed leader, so that leader cannot change anything. But it can refuse a
 // request, or find that there is nothing to do, without appending a batch. So can a standby that lags. The client
@@ -16,8 +16,8 @@ interface LeadershipCheck {
 }
 
 /**
- * Runs the handler of a changing request on the leader, and confirms the lead before it passes on the answer.
- * `bytes` is the size of the request, which counts while it waits for an election (L9).
+ * Runs the handler of a mutating request on the leader, and confirms leadership before it returns the response. `bytes`
+ * is the size of the request, which counts while it waits for an election (L9).
  * @throws SkeinError `not_leading`, `stalled`
  */
 export async function asLeader<T>(
@@ -73,8 +73,8 @@ export function dependsOnState(error: unknown): boolean {
 }
 
 /**
- * Shows that no other master has led since this term began. To lead now is not enough, because a slow lookup can
- * outlast two elections (I2). @throws SkeinError `not_leading`, `stalled`
+ * Confirms that no other master has been the leader since this term began. Being the leader now is not enough, because a
+ * slow lookup can outlast two elections (I2). @throws SkeinError `not_leading`, `stalled`
  */
 export async function confirmLead({ master, reads }: LeadershipCheck, term: number): Promise<void> {
   await reads.ready({ strong: true });

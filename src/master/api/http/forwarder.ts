@@ -52,7 +52,7 @@ export class Forwarder {
     this.#proof = createHmac("sha256", master.token).update(forwardedHeader).digest("base64url");
   }
 
-  /** Puts a request that another master has forwarded under the rules of the port at which it has entered. */
+  /** Applies to a request that another master has forwarded the rules of the port at which it entered the cluster. */
   recognize(request: IncomingMessage): void {
     if (!this.#wasForwarded(request)) return;
     markProxied(request, request.headers[portHeader] === "public" ? "public" : "proxy");
@@ -99,7 +99,7 @@ export class Forwarder {
     return typeof proof === "string" && isEqual(proof, this.#proof);
   }
 
-  /** Waits for an election, unless the journal is away and none can take place. */
+  /** Waits for an election, unless the journal is unreachable and no election can take place. */
   async #leader(): Promise<string | undefined> {
     const master = this.#master;
     for (const until = master.clock.now() + electionMs; ; await delay(pollMs)) {
@@ -138,7 +138,7 @@ export class Forwarder {
     const answer = await this.#pool.request({ origin, method, path, headers, body, signal });
     if (!response.req.complete) closeAfter(response);
     response.writeHead(answer.statusCode, endToEnd(answer.headers)).flushHeaders();
-    // A response that breaks off is cut here too, which is how its reader notices.
+    // If the leader's response breaks off, this response is aborted too, so that its reader notices.
     pipeline(answer.body.stream(), response, () => {});
   }
 

@@ -25,7 +25,8 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
     const guard: onRequestHookHandler = (request, reply, done) => {
       const bearer = bearerOf(request.raw);
       const refusal = checkAccess(bearer, access);
-      // An invitation holds nothing open, and a repeated join comes with a spent one.
+      // Invitations are not tracked: they keep no request open, and a repeated join uses an invitation that is already
+      // spent.
       const mayEnd = bearer.session || (bearer.party !== "master" && bearer.party !== "invitation");
       if (!refusal && mayEnd) requests.add(bearer, reply.raw);
       done(refusal);
@@ -49,7 +50,7 @@ export const recordingRoutes: ReadonlySet<RouteName> = new Set([
   "putSmallPayloads",
 ]);
 
-/** What a refusal calls each route that some person may not use. */
+/** How a `forbidden` error describes each route that some role may not use. */
 export const acts: Partial<Record<RouteName, string>> = {
   submit: "submit a job",
   submitJobs: "submit jobs",

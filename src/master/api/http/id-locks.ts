@@ -1,5 +1,5 @@
-// Lets one request at a time make a job for a caller's id (I2). Otherwise the job of one request could end and
-// leave the state while another, which has found the id free, still waits for the archive or for its turn.
+// Lets only one request at a time create a job for a caller's id (I2). Otherwise one request's job could end and leave
+// the state while a second request, which has found the id free, is still waiting for the archive or for the loop.
 
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 

@@ -71,7 +71,7 @@ export class Login {
     this.#cookiePrefix = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
   }
 
-  /** Takes the hash of the token that asks, unless that is the cluster's own. */
+  /** `hash` is the hash of the requesting token. It is omitted for the cluster's own token. */
   newCode(hash?: string, isForProxy = false): string {
     this.#forgetOld();
     dropOldest(this.#codes, limits.loginCodesMax - 1);
@@ -204,7 +204,7 @@ export class Login {
   }
 
   #sign(purpose: string, body: string): string {
-    // Browsers keep sessions across upgrades, so the prefix of one that names a token must not change.
+    // Browsers keep sessions across upgrades, so the prefix for a session that names a token must not change.
     const prefix = body.split(".").length > 2 ? "named " : "";
     return this.#mac(`${prefix}${purpose} ${body}`).toString("base64url");
   }

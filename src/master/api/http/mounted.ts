@@ -39,7 +39,10 @@ export function serveMounted(
   return true;
 }
 
-/** No other role has all the rights of an app. An admin gains nothing, because it can create the app's token. */
+/**
+ * Only an admin may act as an app, because no other role has all of an app's rights. An admin gains nothing by it,
+ * because it can create the app's token.
+ */
 function asApp(bearer: Bearer, app: unknown): Bearer | SkeinError {
   if (typeof app !== "string" || app === "")
     return new SkeinError("bad_request", `The header ${appHeader} does not name an app.`);

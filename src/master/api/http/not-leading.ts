@@ -23,7 +23,9 @@ export function reachableLeader(master: Master): string | undefined {
   return address !== undefined && isLinked(master) ? master.nearest(address) : undefined;
 }
 
-/** They go with `refuseAsStandby`, and so does the end of the connection, which a router may tie to this master. */
+/**
+ * The headers that accompany `refuseAsStandby`. The connection is closed too, because a router may pin it to this master.
+ */
 export const resendHeaders = new Map([[resendHeader, "1"]]);
 
 /** The refusal of an admitted request or upgrade that the public port can neither serve nor forward (D21). */

@@ -1,4 +1,4 @@
-// Ends requests that last: streams and long polls when the master stops, and questions whose client has left.
+// Ends long-running requests: streams and long polls when the master stops, and queries whose client has disconnected.
 
 import type { FastifyReply } from "fastify";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -21,7 +21,7 @@ export class OpenRequests {
   }
 }
 
-/** Aborts when the client has left, so that its point-in-time query does not take a turn. */
+/** Aborts when the client has disconnected, so that its queued point-in-time query does not run. */
 export function untilClosed(reply: FastifyReply): AbortSignal {
   const left = new AbortController();
   reply.raw.once("close", () =>

@@ -3,14 +3,14 @@
 
 import { stringEnd } from "../../../text/exact-json.ts";
 
-/** A character is in the text, in a string, and often in the text that is written from the value again. */
+/** Each character is stored in the source text, in a parsed string, and often again when the value is serialized. */
 const charBytes = 3;
 const itemBytes = 16;
 const stringBytes = 16;
 const containerBytes = 56;
 /** Objects with the same keys in the same order share hidden classes. Each other key adds one. */
 const classBytes = 128;
-/** V8 stops sharing them when an object can continue with about 1,500 different keys. */
+/** V8 stops sharing hidden classes once one of them has transitions for about 1,500 different keys. */
 const sharedClassesMax = 1_000;
 /** A key such as "34" gives its object an array of that length. */
 const indexBytes = 256;

@@ -92,7 +92,10 @@ export function ambiguousForApp(): SkeinError {
   return new SkeinError("ambiguous", "The prefix is ambiguous: it matches several jobs.");
 }
 
-/** A running task is told to wait for room (D12). */
+/**
+ * If a running task's request was refused for lack of capacity, returns an error that makes the task wait and retry
+ * (D12).
+ */
 export function blockedIfFull(
   { loop, health, memory }: Pick<Master, "loop" | "health" | "memory">,
   request: BareRequest,
@@ -109,7 +112,10 @@ export function blockedIfFull(
 
 const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);
 
-/** The last of three machines fails in these ways, and their usual advice leads nowhere. */
+/**
+ * Adds the journal's failure and its remedy to the errors that it causes. On the last surviving machine of three, for
+ * example, the usual hints of these errors do not help.
+ */
 export function withEngineAdvice(
   master: Pick<Master, "journal" | "loop" | "leadership">,
   error: SkeinError,
@@ -128,7 +134,7 @@ export function withEngineAdvice(
   });
 }
 
-/** Missing code fails in many ways, and none of them is a bug to report. */
+/** A master whose code files are missing fails in many ways, and none of them is a bug to report. */
 function withCodeAdvice({ code }: Pick<Master, "code">, error: SkeinError): SkeinError {
   if (error.kind.status !== 500 || !code?.hasChanged()) return error;
   const message = `${error.message} The master's code was deleted or changed while it was running.`;
@@ -156,7 +162,7 @@ export function problemOf(error: SkeinError, instance: string): Problem {
 
 const inputLimit = `An input can have at most ${sizeText(limits.enqueueInputBytesMax)} as JSON.`;
 const eventLimit = `An event can have at most ${sizeText(limits.jobEventBytesMax)} as JSON.`;
-/** A caller knows the value that it has passed, and not the body that carries it. */
+/** These limits are reported for the value that the caller has passed, because the caller never sees the request's body. */
 const valueLimits = new Map<string | undefined, string>([
   [routes.enqueue.path, inputLimit],
   [routes.setSchedule.path, inputLimit],

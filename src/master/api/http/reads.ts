@@ -118,7 +118,7 @@ export class Reads {
     return requireLead({ master: this.#master }, bytes).then(check);
   }
 
-  /** Reports the loss that a producer has seen, if any. The request itself neither waits nor fails. */
+  /** Reports any lost commits that a producer's position reveals. The request itself neither waits nor fails. */
   hearWitness(request: BareRequest): void {
     const { method, headers } = request;
     // `checkSeen` has dealt with the clients that send both.
@@ -129,11 +129,12 @@ export class Reads {
       if (evidence) lostCommits.report("a producer", evidence);
     };
     if (loop.leads && !loop.rebuilding) report();
-    // A submit waits for an election, and its response replaces the producer's position. If it fails, that is kept.
+    // A submit waits for an election, and its response replaces the producer's position. If it fails, the producer keeps
+    // the position.
     else if (method !== "GET") requireLead({ master: this.#master }).then(report, () => {});
   }
 
-  /** A client forgets its position when it gets `older_copy`, so the loss must be durable by then. */
+  /** A client forgets its position when it gets `older_copy`, so the record of the lost commits must be durable by then. */
   async #recordLoss(request: BareRequest): Promise<void> {
     const { loop, lostCommits } = this.#master;
     const evidence = loop.peek((state) => clientEvidence(state, request));

@@ -11,7 +11,10 @@ import type { BareRequest } from "./problems.ts";
 /** Multi-Status. */
 export const partialStatus = 207;
 
-/** A browser or a CDN replaces the User-Agent, and a caller may supply its own idempotency key, so either suffices. */
+/**
+ * Either the key's prefix or the User-Agent suffices, because a browser or a CDN replaces the User-Agent, and a caller
+ * may supply its own idempotency key.
+ */
 export function isFromOwnClient(
   { headers }: Pick<BareRequest, "headers">,
   key: unknown = headers["idempotency-key"],
@@ -31,7 +34,7 @@ interface Batch {
 /** Full storage is not among these, because it may refuse only the jobs of a large backlog. */
 const ofCluster: ReadonlySet<ErrorCode> = new Set(["not_leading", "stalled", "outcome_unknown"]);
 
-/** Whether a refusal says nothing about the member that got it, so that the whole request should be repeated. */
+/** Whether a refusal concerns the cluster and not the individual member, so that the entire request should be retried. */
 export function isOfCluster({ code }: SkeinError): boolean {
   return ofCluster.has(code);
 }

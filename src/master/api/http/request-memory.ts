@@ -14,7 +14,7 @@ import type { MemoryBudget } from "../../deciding/memory-budget.ts";
 import { parseCost, parseCostPerCharMax } from "./parse-cost.ts";
 
 const uncountedBytesMax = 64 * 1024;
-/** Long polls always hold a little, which must not keep the largest request out forever. */
+/** Long polls always hold a little memory. This slack keeps them from blocking the largest request forever. */
 const parsedSlack = 1.125;
 
 type Budget = Pick<MemoryBudget, "bodyBytesMax" | "parsedBytesMax">;

@@ -1,5 +1,6 @@
-// Cuts the requests of a token, a task token or a browser's session when it ends or expires (D9): streams, long polls and uploads.
-// The client then asks again, and the auth check tells it why. Requests with the cluster's own token are not tracked.
+// Aborts the open streams, long polls and uploads of a token, task token or browser session when it is revoked or expires
+// (D9). The client then retries, and the auth check reports the reason. Requests with the cluster's own token are not
+// tracked.
 
 import type { ServerResponse } from "node:http";
 import { isSessionEnded } from "../../../core/tokens/session-table.ts";
@@ -14,7 +15,7 @@ import type { TaskTokens } from "../../access/task-tokens.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { isProxied } from "./proxied.ts";
 
-/** No entry records that an end date has passed, so dates and task tokens are checked this often. */
+/** No journal entry records an expiry, so expiry dates and task tokens are polled at this interval. */
 export const checkMs = 250;
 
 /** A response over HTTP, or the function that cuts one on a link. */
@@ -66,7 +67,7 @@ export class TokenRequests {
     this.#stops = [unwatch, onInterval(this.#clock, checkMs, () => this.#check())];
   }
 
-  /** Lets a request that may end its own token get its answer. */
+  /** Exempts a request that may revoke its own token, so that it still gets its response. */
   spare(response: ServerResponse): void {
     this.#open.delete(response);
   }

@@ -66,7 +66,7 @@ const kinds: Readonly<Record<string, string>> = {
   record: "an object",
 };
 
-/** A shell pattern easily expands to this much, and its user has written no field that they could correct. */
+/** A shell glob easily expands to a command this long, and its user has written no field that the usual error could name. */
 const longCommandHint =
   "Shorten the command. Send a long list or text on stdin or with --in, or use `skein map`.";
 
@@ -188,8 +188,8 @@ export function exactField(bytes: Uint8Array, name: string, value: unknown): str
 }
 
 /**
- * A slot would take a caller's own key for a tag. Even with `isTagged`, a value may not have a file or a reference,
- * because nothing would check or keep those.
+ * Rejects JSON with keys that a slot would mistake for Skein's tags. Even with `isTagged`, a value may not contain a file
+ * or a reference, because nothing would check or retain those.
  *
  * @throws SkeinError `invalid`
  */

@@ -51,7 +51,7 @@ export async function handleReport(
   const { incidents } = await incidentsAt(context);
   if (query.incident === undefined) {
     const found = incidents.filter((one) => overlaps(one, span));
-    // What was already in progress before the span is not its news.
+    // Incidents that began before the requested period are not new in it.
     const ordered = found.toSorted(
       (a, b) => Number(a.since < span.since) - Number(b.since < span.since),
     );

@@ -1,4 +1,5 @@
-// GET /v1/losses/:batch lists the jobs that a commit loss holds back, and POST …/acknowledge releases them (X31).
+// GET /v1/losses/:batch lists the jobs that are blocked because of lost commits, and POST …/acknowledge releases them
+// (X31).
 
 import { isHookJob } from "../../../core/hooks/fire.ts";
 import { labelsOf } from "../../../core/jobs/kinds.ts";

@@ -1,4 +1,4 @@
-// Keeps an app's token and its task tokens to the jobs and tasks of that app (D18).
+// Restricts an app's token and its task tokens to the jobs and tasks of that app (D18).
 
 import { appOfJob } from "../../../core/apps/scope.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";

@@ -1,5 +1,5 @@
-// Decides whether a bulk retry may take one job, and reports what the client of a recovery needs to know about it (I21).
-// A bulk retry never forces, so whatever the lineage's verdict refuses is left too.
+// Decides whether a bulk retry may retry a given job, and reports what the recovering client needs to know about it
+// (I21). A bulk retry is never forced, so it also skips any job that the lineage check refuses.
 
 import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
 import { undoBackoffMs } from "../../../core/undos/wake.ts";
@@ -74,7 +74,7 @@ export async function withFindings(
   };
 }
 
-/** It asks the tasks, because retention may remove the job of an undo before the job that it has undone. */
+/** Checks the job's tasks, because retention may remove an undo's job before the job that it has undone. */
 async function hasUndo(
   master: ApiContext["master"],
   { number: job, spec }: JobJson,
@@ -130,7 +130,10 @@ async function checkUpstream(context: ApiContext, { id, spec }: JobJson): Promis
   });
 }
 
-/** Without records, a retry begins at the start in any case. With them, a start under new keys would repeat effects. */
+/**
+ * A job without step records always restarts from the beginning. If it has records, restarting under new keys would
+ * repeat their effects.
+ */
 async function checkNothingRecorded({ master: { archive } }: ApiContext, job: JobJson) {
   const stepped = new Set(await archive.steppedTasks(job.number));
   const tasks = stepped.size > 0 ? await failedTasks(archive, job.number) : [];

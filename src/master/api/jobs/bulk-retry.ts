@@ -144,7 +144,10 @@ async function checkAll(
   return items;
 }
 
-/** Refuses the jobs that must follow one which this request leaves behind, or which is on another of its pages. */
+/**
+ * Refuses the jobs that are ordered after a job which this request does not retry, or which is on another page of the
+ * request.
+ */
 async function outOfOrder(
   context: ApiContext,
   call: RetryCall,
@@ -178,7 +181,7 @@ async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): P
   if (ids && filter === undefined) return selectByIds(context, call, ids, thisTry);
   if (ids || filter === undefined)
     throw invalid("Pass either filter or ids.", 'For example: {"filter": "state:failed"}.');
-  // Whoever asks for children gets a refusal for each, and anybody else only their number.
+  // If the filter asks for children, each child gets a refusal. Otherwise only their number is reported.
   const namesChildren =
     namesValue(context, filter, "child", "true") || namesValue(context, filter, "parent");
   const ended = { states: endedStates(context, filter), terms: namesChildren ? [] : [noChild] };
@@ -188,7 +191,7 @@ async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): P
       withoutRetried(context, await withoutHealthyUndos(context, jobs)),
   };
   const selected = await fittingJobs(context, bearer, { ...body, filter }, candidates, thisTry);
-  // The dry run has given the note about all parts.
+  // The dry run has already returned the note that covers all parts.
   const counts = !namesChildren && (body.dryRun || body.limit === undefined);
   const terms = [fieldIs("child", "true"), noRetry];
   const children = counts ? await countOwn(context, bearer, filter, { ...ended, terms }) : 0;

@@ -36,12 +36,15 @@ import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 
 /**
- * The jobs that are under way together. Other callers wait for one step of them all. With fewer than a client's part,
- * the reads for the later jobs would wait while the archive writes the earlier ones.
+ * The number of jobs that are changed concurrently. Other callers wait while all of them pass through one stage. If this
+ * were smaller than a client's part, the reads for the later jobs would wait while the archive writes the earlier jobs.
  */
 export const partJobs = 1_000;
 
-/** A follower's cursor passes ends only by whole batches, so one that is cut off gets all ends of a batch again (E5). */
+/**
+ * Limits the cancels per batch. A follower's cursor advances by entire batches, so a follower that is disconnected
+ * receives all job ends of a batch again (E5).
+ */
 const cancelsAtOnce = 500;
 
 /** A kind of job that a change applies to. */
@@ -56,7 +59,7 @@ export interface Eligible {
 
 interface Candidates {
   readonly eligible: readonly Eligible[];
-  /** Drops the jobs that no term can rule out. */
+  /** Filters out the jobs that no filter term can exclude. */
   readonly narrow?: (jobs: readonly Match[]) => readonly Match[] | Promise<readonly Match[]>;
 }
 
@@ -89,14 +92,15 @@ export async function handleCancelJobs(
   const narrow = async (jobs: readonly Match[]) => {
     const open = jobs.filter(({ isCancelledLate }) => !isCancelledLate);
     const rest = await withoutUndos(context, open);
-    // A selection's cancel is repeated until nothing is left, so these are no news.
+    // A client repeats the cancel of a selection until nothing matches, so jobs that are already stopping are not
+    // reported again.
     if (body.skipCleanup) return withoutStopping(context, actor, rest);
     spared = open.length - rest.length;
     return rest;
   };
   const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
   const { fitting, upTo, next } = selected;
-  // The dry run has given the notes about all parts.
+  // The dry run has already returned the notes that cover all parts.
   const isPart = body.limit !== undefined && !body.dryRun;
   const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
   const note = joined(selected.note, leftFailed(left), sparedUndos(spared));
@@ -253,7 +257,7 @@ export async function fittingJobs(
   const examined = limit === undefined ? fitting : all;
   const newest = examined.reduce((most, { number }) => Math.max(most, number), 0);
   const range = { fitting, upTo: newest, ...restAfter(last, { upTo: given, after }) };
-  // The note is about all parts, and the dry run has given it.
+  // The note covers all parts, and the dry run has already returned it.
   if (limit !== undefined && !dryRun) return { ...range, note: undefined };
   const isBroad = ({ terms }: Eligible) => terms.every(({ field }) => field === "child");
   const states = eligible.filter(isBroad).flatMap((kind) => kind.states);

@@ -11,7 +11,10 @@ import { identifyingBytes } from "./identifying-bytes.ts";
 /** A submit by name has only what its caller gave, so a deploy that changes the task's definition changes no child. */
 type Given = GivenOptions & Pick<JobSpec, "task" | "code">;
 
-/** True or a function for a field that identifies a child. In doubt it does, because a false match loses an effect. */
+/**
+ * True or a function for each field that is part of a child's identity. When in doubt, include the field, because a false
+ * match skips an effect.
+ */
 const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = {
   // What runs. The task of a command is only a name for people.
   task: ({ task, code }) => code.kind !== "command" && task,

@@ -40,8 +40,8 @@ export function resolveAfter(
 }
 
 /**
- * Has a submit decided. A job that had not ended at its lookup may have ended and retired since, and then the core
- * does not know it. So the jobs are looked up again, for as long as that finds another end.
+ * Proposes a submit. A dependency that was unfinished at its lookup may have ended and retired since, and is then unknown
+ * to the core. So the dependencies are looked up again, for as long as each lookup finds another one that has ended.
  */
 export function requestSubmit(
   context: ApiContext,
@@ -73,7 +73,7 @@ async function endsNow(context: ApiContext, { spec, archived }: SubmitRequest) {
   return new Map([...archived, ...found.archived]);
 }
 
-/** An end that is not durable yet does no harm, because the decision prefers the state that it finds. */
+/** An end that is not durable yet is harmless here, because the core prefers its own state when it decides the submit. */
 function inState({ master: { loop }, watch }: ApiContext, id: string): Upstream | undefined {
   if (loop.rebuilding) return undefined;
   const job = loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));

@@ -66,7 +66,10 @@ export function stateWords(state: JobState, phase?: JobPhase): string[] {
   return ["unfinished", ...(phase ? [phase] : []), ...(state === "waiting" ? [state] : [])];
 }
 
-/** The part of a filter that is for ended jobs. Such a job never asks and has no phase, and only the state knows these. */
+/**
+ * The part of a filter that applies to ended jobs. Terms about open questions and phases need the state, and never match
+ * an ended job.
+ */
 export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
   const onLive = terms.filter(({ field }) => field === "asks" || field === "phase");
   const mayBeEnded = holds(onLive, (field) => (field === "asks" ? "false" : undefined));

@@ -47,7 +47,10 @@ export async function viewJob(
   }
 }
 
-/** The response carries the index at which it is sent (L5), so the state is read again if the details took a batch's time. */
+/**
+ * The response reports the batch index at which it is sent (L5), so the state is read again if a batch was applied while
+ * the details were being read.
+ */
 async function viewWithDetails(
   context: ApiContext,
   number: number,

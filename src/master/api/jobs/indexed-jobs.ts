@@ -12,7 +12,7 @@ const scansPerRow = 100;
 /** The first read is small, because its total may show that a scan is cheaper. */
 const firstRows = 10;
 
-/** Returns the numbers of jobs, oldest first, among which all unfinished matches are. Undefined means all jobs. */
+/** Returns the numbers of candidate jobs, oldest first, which include all unfinished matches. Undefined means all jobs. */
 export async function indexedJobs(
   { master }: ApiContext,
   filter: readonly Term[],

@@ -28,7 +28,7 @@ export async function findJob(context: ApiContext, ref: string): Promise<number>
 }
 
 async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
-  // The archive finds a prefix by an index, so a backlog is scanned only if it may lack jobs.
+  // The archive finds a prefix by an index, so the state's backlog is scanned only if the archive may lack jobs.
   const isArchived = master.archive.lacks.length === 0 && !master.archive.failure;
   const live = await readState(master, (state) =>
     matchesIn(state, ref, isArchived ? { packed: [] } : {}),

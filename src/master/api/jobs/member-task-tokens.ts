@@ -1,5 +1,5 @@
-// Finds in whose name a member of a shared request acts. The attempts of one slot share requests, and each
-// member then brings the task token of its own attempt. It can do no more than it could do alone (D12).
+// Authenticates each member of a shared request. The attempts of one slot share requests, and each member then carries
+// the task token of its own attempt. A member has no more rights than it would have in a request of its own (D12).
 
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -23,7 +23,7 @@ export function memberBearers(
     const token = parseToken(text);
     const bearer = token?.taskToken && taskTokens.known(token.secret, token.taskToken);
     if (bearer && !bearer.isAborted) return bearer;
-    // A final refusal needs the journal's end, which the other members must not wait for.
+    // A final refusal would require reading the journal to its end, and the other members must not wait for that.
     throw new SkeinError(
       "unauthorized",
       "This master does not recognize this member's task token.",

@@ -80,7 +80,7 @@ export function requireKnown(
   if (unknown.length > 0) throw loop.leads ? missingError(master, unknown, {}) : notLeading(master);
 }
 
-/** Scratch data becomes lasting with the request, so the store must have it first (O15). */
+/** The request makes scratch data permanent, so the store must have that data first (O15). */
 async function makeLasting(master: Master, hashes: readonly string[]): Promise<void> {
   const { copies, blobs, relay, loop } = master;
   // A new leader learns the size of such a blob, and so whether the store takes it, only from a worker's list.

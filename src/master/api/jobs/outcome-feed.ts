@@ -109,7 +109,7 @@ export class OutcomeFeed {
       this.#dropped = false;
     }
     const page = await this.#o.master.archive.blocks(this.#o.job, this.#at, pageBytes);
-    // An empty page would pass for the end of the outcomes.
+    // An empty page would be mistaken for the end of the outcomes.
     if (this.#isDeleted) throw jobIsGone();
     this.#advance(page);
     if (page.length === 0 && !this.#dropped) this.#behind = false;

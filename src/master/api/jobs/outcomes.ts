@@ -57,7 +57,7 @@ export async function handleOutcomes(
     const release = context.watch.hold(job);
     const isStuck = () => {
       const parked = query.unlessParked === "1" ? parkedNotice(master, job) : undefined;
-      // Only a response that has not begun can be an error, so the reader gets it when it resumes.
+      // An error can be sent only before the response has begun. Otherwise the reader gets the error when it resumes.
       if (parked && !body.hasBegun) throw parkedError(parked);
       return parked !== undefined;
     };
@@ -81,7 +81,7 @@ export async function handleOutcomes(
   });
 }
 
-/** An app may fetch the stored results that it is told about, even after their job has left the state (D20). */
+/** Lets an app fetch the stored results whose hashes this stream sends it, even after their job has left the state (D20). */
 function noting({ master }: ApiContext, { bearer }: Call<"outcomes">, format: Format): Format {
   if (!bearer.scope) return format;
   const blocks: Format["blocks"] = (all) => {

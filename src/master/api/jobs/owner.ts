@@ -1,5 +1,6 @@
-// Keeps a submitter to the jobs of its own name (D7). A named job belongs to its task's name, whoever sent it (U6).
-// But a task token has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
+// Restricts a submitter to the jobs of its own name (D7). A named job belongs to its task's name, regardless of who
+// enqueued it (U6). A task token has that right only if an app's code holds it, so that a compromised replica cannot
+// delete an app's jobs.
 
 import { recordOf } from "../../../core/flows/claims.ts";
 import { isOfApp } from "../../../core/flows/families.ts";
@@ -10,7 +11,7 @@ import type { ApiContext } from "../http/handler.ts";
 import { findJob, readJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
 
-/** Like an enqueue, an event takes nothing away. A web server must deliver it even after an operator's retry. */
+/** Like an enqueue, an event is not destructive. A web server must be able to send it even after an operator's retry. */
 export type Use = "change" | "send an event";
 
 /** Finds a job that the bearer wants to change. @throws SkeinError `forbidden` */

@@ -1,4 +1,4 @@
-// What a caller is told about a job that is parked while no live version is left to try it (Q34).
+// The notice that a caller gets when a job is parked and no live version is left to try it (Q34).
 
 import { stuckJobOf } from "../../../core/parking/stuck.ts";
 import type { ParkedNotice } from "../../../protocol/wait-records.ts";

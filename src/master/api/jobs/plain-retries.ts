@@ -1,6 +1,6 @@
-// After an outage, nearly every failed job is a named one without relatives, records or marks. No check of a retry has
-// anything to look at in such a job, so a bulk retry learns that from one read, and submits a run of them in one step.
-// Any other job gets all checks, which cost several reads each.
+// The fast path of a bulk retry. After an outage, nearly every failed job is "plain": a named job without relatives, step
+// records or marks. None of a retry's checks applies to such a job. So a bulk retry identifies plain jobs with one read,
+// and submits consecutive ones together. Any other job gets all checks, which cost several reads each.
 //
 // A new check that can refuse or warn about such a job needs a condition in `candidatesAmong` or `isPlainFailure`.
 // bulk.test.ts compares the two ways.
@@ -36,7 +36,7 @@ export interface PlainRequest extends Pick<RetryRequest, "actor" | "trace"> {
   readonly causesResend: (error: SkeinError) => boolean;
 }
 
-/** For a dry run: returns the item of each plain job, in its place. */
+/** For a dry run: returns the item of each plain job, at the job's index in `jobs`. */
 export async function checkPlain(master: Master, jobs: readonly Match[]) {
   const { mayBe } = await candidatesAmong(master, jobs);
   const arePlain = await Promise.all(
@@ -45,7 +45,7 @@ export async function checkPlain(master: Master, jobs: readonly Match[]) {
   return jobs.map((job, i) => (arePlain[i] ? itemOf(job, { id: job.id, ok: true }) : undefined));
 }
 
-/** Returns each plain job in its place. Call it with the jobs' locks. */
+/** Returns each plain job at its index in `jobs`. The caller must hold the jobs' locks. */
 export async function loadPlain(master: Master, jobs: readonly Match[]) {
   const { term, mayBe } = await candidatesAmong(master, jobs);
   const found = await Promise.all(

@@ -1,4 +1,4 @@
-// Adds to each job of a list what tells small jobs apart: the start of its input and its error, or its whole values.
+// Adds to each job of a list what distinguishes small jobs: a preview of its input and its error, or its complete values.
 
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import { shownInput, toPlain } from "../../../values/decode.ts";
@@ -118,7 +118,7 @@ export async function readLargeInput(master: Master, job: JobView): Promise<Buff
     if (size === undefined || size > limits.enqueueInputBytesMax) return undefined;
     return await relay.finder.bytes({ hash, size }, timeoutSignal(clock, readMs));
   } catch {
-    // The rest of the job is needed most while the store is failing.
+    // Omit only the input, because the rest of the job's view is needed most while the store is failing.
     return undefined;
   }
 }

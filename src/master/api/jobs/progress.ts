@@ -1,5 +1,6 @@
-// Adds what `ctx.progress` has reported to views. The progress of a running attempt is a hint that only the leader has.
-// A suspension has the last one in its outcome, so every master finds that in its archive, and the state stores none.
+// Adds what `ctx.progress` has reported to views. The progress of a running attempt is a hint that only the leader has. A
+// suspension records the last progress in its outcome, so every master can read it from its archive. The state stores no
+// progress.
 
 import { progressIn, type Progress } from "../../../protocol/apps/suspension.ts";
 import { endReasons } from "../../../protocol/model.ts";

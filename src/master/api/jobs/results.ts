@@ -146,7 +146,7 @@ class ResultLines {
     const query = { from: first, count, bytesMax: pageBytes };
     const page = await this.#context.master.archive.results(this.#job, query);
     const found = new Map(page.items.map((item) => [item.task, item]));
-    // The job may have been deleted since the last poll, and its tasks must not pass for unfinished.
+    // The job may have been deleted since the last poll, and its tasks must not be reported as unfinished.
     if (ended && page.missing.length > 0) await this.#view();
     for (let task = first; task < page.next; task++) {
       const item = found.get(task);
@@ -180,11 +180,13 @@ class ResultLines {
     const { master } = this.#context;
     const { finder, traffic } = master.relay;
     const { hash } = stored;
-    // Its copies may be there a moment longer. A worker that was sent for them would wait for their return.
+    // A freed payload's copies may exist a little longer. But a worker that was referred to them would wait for them to
+    // return.
     if (!master.loop.peek(({ payloads }) => payloads.has(hash)))
       return this.#gone(task, "its stored result was freed");
     if (this.#wantsRefs && master.blobs.isBlob(hash)) return this.#note({ stored });
-    // If the blob is away, the reader has all lines before it, and gets the reason when it resumes.
+    // Flush first. If the blob is unreachable, the reader then has all earlier lines, and gets the reason when it
+    // resumes.
     if (master.blobs.isBlob(hash)) await this.#flush();
     const size = await finder.size(hash);
     const pieces = size !== undefined && (await finder.open({ hash, size }, this.#body.signal));

@@ -1,4 +1,5 @@
-// A job has at most one retry, so a second request returns the first's (I3). That of a named job takes over the caller's id.
+// A job has at most one retry, so a second request returns the existing retry (I3). The retry of a named job takes over
+// the caller's id.
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -19,7 +20,7 @@ export async function onlyRetryOf(
   return readJob(context, await findRetry(context, id, retriedBy), jobView, viewOfRow);
 }
 
-/** Keeps the retries and deletions of one job apart, and apart from the enqueues with its caller's id. */
+/** Serializes the retries and deletions of one job with each other, and with the enqueues that use its caller's id. */
 export function holdingIdOf<T>(
   context: ApiContext,
   job: Named,
@@ -28,7 +29,10 @@ export function holdingIdOf<T>(
   return context.idLocks.holding([lockOf(job)], work);
 }
 
-/** The locks of a retry. They include each job whose deletion takes this one along: its parent or original, and theirs. */
+/**
+ * The locks that a retry needs. They cover each job whose deletion would also delete this job: its parent or original,
+ * recursively.
+ */
 export async function locksOfLine(context: ApiContext, number: number): Promise<string[]> {
   const lineage = await loadHeadsAbove(context.master.archive, await currentHead(context, number));
   // The core orders an undo against the deletion of its job, and the undos of one job are retried together.

@@ -66,8 +66,8 @@ interface Search extends Pick<ScanOrder, "newestFirst" | "beyond">, Among {
 const pagesAtOnce = 128;
 
 /**
- * Yields what `select` says of the unfinished jobs that match, by default oldest first. A scan of a backlog takes several
- * turns, so it sees each job at most once, but not all at the same moment.
+ * Yields the result of `select` for the unfinished jobs that match, by default oldest first. A scan of a backlog takes
+ * several turns, so it sees each job at most once, but does not see a consistent snapshot.
  */
 export async function* inSlices<T>(
   { master }: ApiContext,
@@ -106,7 +106,7 @@ function matcherOf(state: State, search: Search) {
   const phases = jobPhases.filter((phase) => counts[phase] > 0);
   const [fitsKind, fitsOthers] = [testOfTerms(onKind), testOfTerms(others)];
   const kinds = new Map<Kind, boolean>();
-  // This spares the jobs of other kinds a visit to their tasks, which is most of the cost of a scan.
+  // This avoids visiting the tasks of jobs of other kinds, which is most of the cost of a scan.
   const mayFit = (job: ScannedJob) =>
     fitsKind(job) &&
     phases.some((one) => jobsInPhase(job.kind, one, false) + jobsInPhase(job.kind, one, true) > 0);

@@ -1,4 +1,5 @@
-// Reads the fields that a job's keys and costs come from out of its stored inputs, which the core cannot see into (K18).
+// Reads the fields that determine a job's keys and costs from its stored inputs, because the core cannot read payloads
+// (K18).
 
 import { usesOf } from "../../../core/call-limits/charges.ts";
 import type { PartInput } from "../../../core/jobs/create.ts";

@@ -74,7 +74,7 @@ const commonsMax = 1_024;
  */
 const commons = new Map<string, Common>();
 
-/** Only a body of at most 1 MiB may go without a claim. */
+/** `claim` may be omitted only for a body of at most 1 MiB. */
 export function readSubmit(
   bytes: Uint8Array,
   isLines: boolean,
@@ -152,7 +152,7 @@ function headOf(value: unknown, by: string): SubmitHead {
   return known ? withOwn(known, { ...value, spec: own }) : remember(name, parseHead(value, by));
 }
 
-/** JSON never contains a newline, so no spec can pose as that of another name. */
+/** JSON never contains a newline, so no spec can produce the cache key of another submitter. */
 function nameOf(commonText: string, by: string): string {
   return by === ownTokenName ? commonText : `${by}\n${commonText}`;
 }

@@ -1,6 +1,6 @@
-// POST /v1/jobs:submit: several submits in one request. HTTP costs more than deciding a small job, so a busy
-// client shares it. Each member is decided as if it had come alone, and has the body that it would have then. So
-// its key finds the same job on either route (K8).
+// POST /v1/jobs:submit: several submits in one request. An HTTP request costs more than deciding a small job, so a busy
+// client batches its submits. Each member is decided like a single submit, and has the same body as that would. So its
+// idempotency key finds the same job on either route (K8).
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
@@ -19,7 +19,7 @@ import type { AcceptedJob } from "./resuming/submit-resume.ts";
 import { answerOf, submit, type Submission } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
-/** Reads one member. It throws what is wrong with it. */
+/** Parses one member. It throws if the member is invalid. */
 type Member = () => Submission;
 
 /** A spec that members build on, and its JSON. */

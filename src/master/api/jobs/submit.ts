@@ -51,7 +51,7 @@ import { identifyingBytes } from "./identifying-bytes.ts";
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
   readonly bearer: Bearer;
-  /** The body that it has when it comes alone. */
+  /** The request body that it would have as a single submit. */
   readonly bytes: Uint8Array;
   readonly idempotencyKey: unknown;
   readonly traceparent: TraceHeader;
@@ -59,7 +59,7 @@ export interface Submission extends SubmitBody {
   readonly waits: boolean;
   /** Overrides the field of the spec, and is not part of what a repeat must match (K8). */
   readonly ifClientGone?: JobSpec["ifClientGone"] | undefined;
-  /** As in `Parent`. It is not part of that either, because the children of earlier releases must still match. */
+  /** As in `Parent`. A repeat need not match it either, because the children of earlier releases must still match. */
   readonly step?: string | undefined;
   readonly isClaimOnly?: boolean;
 }
@@ -89,7 +89,7 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
   );
 }
 
-/** Has a submit decided. Only inside `onAccepted` is the state durable, with no later change applied. */
+/** Proposes a submit. Only inside `onAccepted` is the state durable, with no later change applied. */
 export function submit<Answer>(
   context: ApiContext,
   submission: Submission,
@@ -144,7 +144,7 @@ async function decide<Answer>(
     });
   const source = { own: head.key, scope: spec.namespace, content: contentOf(submission) };
   const key = keyOf(bearer, submission.idempotencyKey, source);
-  // A repeat gets its job, also if a job that it waited for has been deleted since.
+  // A repeated submit returns its existing job, even if one of that job's dependencies has been deleted since.
   const needsNone =
     spec.after.length === 0 || (key && master.loop.peek((state) => findKey(state, key)));
   const resolving = needsNone ? nothingAfter : resolveAfter(context, spec.after);

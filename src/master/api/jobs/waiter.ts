@@ -1,4 +1,5 @@
-// Finds the attempt on whose behalf a request waits. A task token tells which one it is, and other tokens may name it (F14).
+// Finds the attempt on whose behalf a request waits. A task token identifies the attempt, and a request with another
+// token may name it (F14).
 
 import type { Job, State } from "../../../core/state.ts";
 import { may } from "../../../protocol/access/may.ts";

@@ -2,8 +2,8 @@
 //
 // The first request with a token passes the same check as over HTTP. Most of that check cannot change while the link
 // lasts: the host, the port, and the token's hash or signature. So later requests only look the token up in the
-// state, which notices a revocation, an expiry or the end of an attempt immediately (D9). This lookup never refuses.
-// If it has any doubt, the request gets the complete check again, which explains and logs the refusal.
+// state, which notices a revocation, an expiry or the end of an attempt immediately (D9). This lookup never refuses. If
+// it cannot admit a request, that request gets the complete check again, which explains and logs any refusal.
 
 import { IncomingMessage } from "node:http";
 import type { Problem } from "../../../protocol/errors.ts";

@@ -5,8 +5,8 @@
 // - A request with `after` waits until that one is in the loop's inbox, and is rejected if that one was (I13).
 // - A link with too many open requests is not read, so that its sender waits. Waits have a budget of their own, so that
 //   any number of them blocks nothing.
-// - A pong tells the client that it would gain nothing from another connection. Behind a router, only a leader with a
-//   lease knows that.
+// - A pong signals to the client that it would gain nothing from another connection. Behind a router, only a leader with
+//   a valid lease can promise that.
 // - A stream ends when its client cancels it, and when its link closes or drains. The client then asks again (E3).
 
 import type { IncomingMessage } from "node:http";
@@ -46,7 +46,7 @@ const waitBytesMax = 64 * 1024 * 1024;
 /** What a wait costs apart from its body. */
 const bytesPerWait = 2_048;
 const headBytesMax = 4_096;
-/** How often a pong that is owed is tried, and one is sent unasked while the link is not read. */
+/** The interval for retrying a pending pong, and for sending unsolicited pongs while reading from the link is paused. */
 const pongMs = 250;
 
 export class LinkServer implements ServeSocket {
@@ -137,7 +137,7 @@ class ServedLink {
   #waitBytes = 0;
   #lastId = 0;
   #lastRejectedId = 0;
-  /** That of the last request, whether or not it was valid. */
+  /** The authorization of the last request, whether or not it was valid. */
   #authorization = "";
   #onDrained: (() => void) | undefined;
   readonly #idle: IdleTimer;
@@ -198,7 +198,7 @@ class ServedLink {
     this.#pong();
   }
 
-  /** A client must not mistake a link that is not read for a dead one, so that gets pongs without pings. */
+  /** While reading from a link is paused, it gets unsolicited pongs, so that its client does not consider it dead. */
   #pong(): void {
     const { master } = this.#options.context;
     if (!this.#isOpen) return;

@@ -11,7 +11,7 @@ import type { ApiContext } from "../http/handler.ts";
 import type { AttemptEnd, StreamedAttempt } from "./streamed-attempts.ts";
 import { expectsLastPush, isComing, WorkerLog } from "./worker-log.ts";
 
-/** `offset` is the position behind it. A value outside a step has the step "". */
+/** `offset` is the position after the item. A value outside a step has the step "". */
 export type Found =
   | {
       readonly kind: "value";
@@ -56,7 +56,8 @@ export class AttemptValues {
   /** Reads as far as possible, and follows a running attempt. Returns false if it must be called again. */
   async read(attempt: StreamedAttempt): Promise<boolean> {
     if (!(await this.#readLog(attempt))) return false;
-    // A log without values proves nothing, because even the first may still have been in the process.
+    // After a crash, even a log without values may have a gap, because the first value may still have been in the
+    // process.
     if (attempt.end?.hasCrashed) await this.#o.onFound([this.#gap(Infinity, "its process died")]);
     return true;
   }

@@ -46,7 +46,7 @@ export async function handleJobLogs(
   return page;
 }
 
-/** Looks only at the first tasks, because a job with many runs long enough for its output to arrive. */
+/** Checks only the first tasks, because a job with many tasks runs long enough for its output to arrive. */
 async function hasPrinted({ master }: ApiContext, job: number): Promise<boolean> {
   const { items } = await master.archive.results(job, { from: 0, count: 256, values: false });
   return items.some(({ logBytes }) => logBytes > 0);

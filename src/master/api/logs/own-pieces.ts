@@ -58,7 +58,7 @@ async function notRunBy(
   const byJob = new Map<string, LogPiece[]>(older.map(({ job }) => [job, []]));
   for (const piece of older) byJob.get(piece.job)?.push(piece);
   const foreign: LogPiece[][] = [];
-  // Small jobs retire before their output arrives, so one read settles them all.
+  // Small jobs retire before their output arrives, so one archive read checks them all.
   const ended = new Set(
     byJob.size > 0 ? await master.archive.endedBy(name, [...byJob.keys()]) : [],
   );
@@ -87,7 +87,7 @@ async function notArchived(
 ): Promise<LogPiece[]> {
   const [job] = await archive.job(id);
   if (!job) return pieces;
-  // One read settles the backlog of a retired job, which may have thousands of pieces.
+  // One archive read checks the entire backlog of a retired job, which may have thousands of pieces.
   const ran = job.retired
     ? await archive.ranTasks(
         job.number,

@@ -11,7 +11,7 @@ export interface StreamCursor {
   readonly offset: number;
   /**
    * The steps of the reader's latest values in this attempt, oldest first. "" stands for no step. The values may have
-   * died with their worker before they were pushed, and then nothing else shows that the reader needs a `reset`.
+   * been lost with their worker before they were pushed, and then only this list shows that the reader needs a `reset`.
    */
   readonly steps: readonly string[];
   /** The reader has values of more steps in this attempt than `steps` names. */
@@ -23,7 +23,7 @@ export interface StreamCursor {
 /** Every item carries a cursor, so it cannot name all steps. */
 const stepsMax = 8;
 
-/** These take the place of a name. No name has such an encoding. */
+/** These markers stand in the position of a step's name. No encoded name can equal them. */
 const marks = { omitsSteps: "-", hasUnknownSteps: "_" };
 
 /** Follows the cursor in the id of the event `end`. A tick may have the same position, but its reader still needs that event. */

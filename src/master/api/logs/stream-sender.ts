@@ -20,7 +20,7 @@ import { cursorText, finalSuffix, withStep, type StreamCursor } from "./stream-c
 import { attemptsOfTask, AttemptWatch } from "./streamed-attempts.ts";
 import type { StreamedAttempt, TaskAttempts } from "./streamed-attempts.ts";
 
-/** Nothing announces that a worker has started an attempt, has reconnected or has pushed. */
+/** The sender polls, because no event signals that a worker has started an attempt, reconnected or pushed its logs. */
 export const pollMs = { first: 5, max: 250 };
 /** A large value is written in parts of this size, so that a slow reader is not taken for a stalled one. */
 const writeBytesMax = 64 * 1024;
@@ -85,7 +85,10 @@ export class StreamSender implements Disposable {
     return this.#known.attempts;
   }
 
-  /** Only the last `reset` moves the cursor. A reader that resumes before it gets some twice, which discards nothing. */
+  /**
+   * Only the last `reset` moves the cursor. A reader that resumes before it receives some resets twice, which is
+   * harmless.
+   */
   async #begin(attempt: number, unfinished: readonly string[]): Promise<void> {
     const start = this.#startOf(attempt);
     const resets = unfinished.map((step, i) => {

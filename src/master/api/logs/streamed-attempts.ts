@@ -1,4 +1,4 @@
-// Finds the attempts whose logs make up the stream of a task, and tells when they change.
+// Finds the attempts whose logs make up the stream of a task, and watches them for changes.
 
 import { attemptOf, isEnded, isTerminating, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";

@@ -32,7 +32,7 @@ export async function handleNamedStream(
   const job = resumed ?? (await findByCaller(context, call)).number;
   const { tenant } = call.query;
   if (tenant !== undefined) {
-    // Otherwise the reader could tell an id of another tenant from one that is free.
+    // Otherwise the reader could distinguish another tenant's id from an unused id.
     if (after && resumed === undefined) throw jobIsGone();
     if ((await readJob(context, job, jobView, viewOfRow)).tenant !== tenant) throw jobIsGone();
   }

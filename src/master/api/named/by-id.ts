@@ -1,5 +1,5 @@
-// The routes under /v1/tasks/:task/jobs/:id, which do with a named job what those under /v1/jobs/:job do, and the
-// change of its time or priority.
+// The routes under /v1/tasks/:task/jobs/:id. They are the equivalents of the routes under /v1/jobs/:job for a named job,
+// plus the route that changes its start time or priority.
 
 import { isEndState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -40,7 +40,7 @@ export async function handleCancelNamedJob(
   return handleCancelJob(context, { ...call, params: { job: view.retriedBy } });
 }
 
-/** A repeat of this request finds the retry under the id, and must not take it for the job to retry (I3). */
+/** A resend of this request finds the new retry under the id, and must not mistake it for the job to retry (I3). */
 export async function handleRetryNamedJob(
   context: ApiContext,
   call: Call<"retryNamedJob">,

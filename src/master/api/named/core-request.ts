@@ -120,7 +120,7 @@ export function runningJob({ master }: ApiContext, id: string): number | undefin
   });
 }
 
-/** A skip changes nothing, so a job that may be skipped takes effect at most once even without its key. */
+/** A skip changes nothing, so a job that may be skipped takes effect at most once even if its key is not stored. */
 function keyToStore({ master }: ApiContext, wanted: PendingEnqueue, { overlap }: JobSpec) {
   const { member, thisTry } = wanted;
   const isNeeded = member.id === undefined || member.reusesId;

@@ -1,6 +1,6 @@
-// POST /v1/enqueue: makes a job for each member whose caller's id has none (I1), or with `reuseId` only an ended
-// one (I10). All that must be awaited comes first, so the members reach the loop together and in their order. Usually
-// nothing must: the filter of ids says that the archive has never seen these (I2).
+// POST /v1/enqueue: creates a job for each member whose caller's id has no job (I1), or, with `reuseId`, only an ended
+// job (I10). All asynchronous work is done first, so that the members reach the loop together and in order. Usually there
+// is none, because the filter of ids shows that the archive has never seen these ids (I2).
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { roomForCall } from "../../../core/flows/flow.ts";
@@ -43,7 +43,7 @@ export async function handleEnqueue(
   call: LinkedCall<"enqueue">,
 ): Promise<RouteResponse<"enqueue">> {
   const { master, clock } = context;
-  // A task may enqueue with a token, so only the decision can tell new work from accepted work.
+  // A task may enqueue with an ordinary token, so only the core can distinguish new work from accepted work.
   checkReserve(master);
   context.poisoned.check(call.bytes);
   const all = readMembers(call.bytes, Math.floor(clock.wall()), context.memory);
@@ -108,7 +108,7 @@ function inScope(context: ApiContext, scope: AppScope, member: Member | SkeinErr
   return requireUpstreamInScope(context, scope, refs).then(() => member, asAnswer);
 }
 
-/** Answers each member once its job is durable. It makes jobs only in `term`. */
+/** Answers each member once its job is durable. It creates jobs only in `term`. */
 export async function enqueueMembers(
   context: ApiContext,
   sender: Sender,
@@ -150,7 +150,7 @@ async function answerMembers(
     return known ?? wanted;
   });
   await answerAll(context, sender, [...firsts.values()], term);
-  // An ended job is no answer for a member with `reuseId`, so that one gets its own turn.
+  // An ended job does not satisfy a member with `reuseId`, so such a member is decided in a later round.
   const later = new Map<number, Member>();
   const twins = new Map<number, Repeat>();
   const answers = entries.map((entry, i) => {
@@ -190,7 +190,7 @@ function pendingOf(member: Member, index: number, { thisTry }: Sender): PendingE
   return { task, id, name, index, member, jobId, thisTry, upstream: undefined, reuses: 0, found: undefined, answer: undefined };
 }
 
-/** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
+/** A repeat of a job in the state takes no lock, so many requests for the same id are not serialized. */
 async function answerAll(
   context: ApiContext,
   sender: Sender,
@@ -201,7 +201,7 @@ async function answerAll(
   const rest = live.size === 0 ? all : all.filter((one) => !live.has(one));
   const names = rest.map(({ name }) => name);
   const deciding = context.idLocks.holding(names, (hasWaited) => {
-    // The request that had the lock before may have made some.
+    // The previous holder of the lock may have created some of these jobs.
     const repeats = hasWaited ? inState(context, rest) : noRepeats;
     return decideAll(context, sender, { all: rest, repeats, term });
   });
@@ -217,8 +217,8 @@ async function answerAll(
 }
 
 /**
- * Returns those that repeat a job in the state. Of the others, it answers those that have a receipt, and notes which
- * take an id over.
+ * Returns the members that repeat a job in the state. Among the other members, it answers those that have a receipt, and
+ * marks those that take over an id.
  */
 function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<PendingEnqueue> {
   const repeats = new Set<PendingEnqueue>();
@@ -250,14 +250,17 @@ function conclude(wanted: PendingEnqueue, answer: Answer): void {
 
 interface Locked {
   readonly all: readonly PendingEnqueue[];
-  /** Those of them whose jobs were created while they waited for the lock. */
+  /** The members whose jobs were created while they waited for the lock. */
   readonly repeats: ReadonlySet<PendingEnqueue>;
   readonly term: number;
 }
 
 const noRepeats: Locked["repeats"] = new Set();
 
-/** Decides all but the repeats whose jobs end meanwhile. No other request makes a job for these ids meanwhile. */
+/**
+ * Decides all members, except for repeats whose jobs end in the meantime. No other request can create a job for these ids
+ * while this runs.
+ */
 async function decideAll(
   context: ApiContext,
   sender: Sender,
@@ -314,7 +317,7 @@ async function answerRepeats(context: ApiContext, sender: Sender, live: Locked["
   for (const one of repeats) if (one.reuses === 0) one.answer ??= changing("was just removed");
 }
 
-/** Answers those whose id has a job that keeps it. If the lookup fails, all get its error. */
+/** Answers the members whose id is still held by a job. If the lookup fails, all members get its error. */
 async function answerFrom(
   context: ApiContext,
   { actor, thisTry }: Sender,
@@ -373,8 +376,8 @@ async function storeInputs(
 }
 
 /**
- * A large input takes its space before the decision can refuse its job. So full storage takes one only from a running
- * task that has no backlog to wait for.
+ * A large input is stored before the core can refuse its job. So while storage is full, such an input is accepted only
+ * from a running task that has no backlog to wait for.
  */
 function checkStorage(context: ApiContext, { task, sender }: Member, taskToken?: TaskTokenClaims) {
   const full = fullStorage(context.master);

@@ -1,4 +1,4 @@
-// Reads the body of an enqueue. Each member is checked by itself, and those with the same policy share its check.
+// Parses the body of an enqueue. Each member is validated separately, but a policy that several share is validated once.
 
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
@@ -102,7 +102,7 @@ const noOptions: GivenOptions = {};
 /** A longer body is parsed job by job, which is slower for small jobs. */
 const wholeBodyCharsMax = 512 * 1024;
 
-/** @throws SkeinError if the body as a whole is wrong. The error of a member takes its place. */
+/** An invalid member is returned as an error at its index. @throws SkeinError if the body as a whole is invalid */
 export function readMembers(
   bytes: Uint8Array,
   wall: number,
@@ -150,7 +150,7 @@ function parseTwice(json: string, memory: RequestMemory): Parsed {
   return isLossy ? { given, ...parseToRespell(json) } : asGiven(given);
 }
 
-/** No later member may overtake one that only has to wait for memory. */
+/** Whether the error fails the entire request. No later member may overtake a member that only has to wait for memory. */
 function isOfRequest({ code }: SkeinError): boolean {
   return code === "bad_request" || code === "overloaded";
 }
@@ -182,7 +182,7 @@ export function readRow(
   } catch (error) {
     if (error instanceof SkeinError && error.code === "overloaded") throw error;
     if (error instanceof SkeinError) return error;
-    // A request would get 500. A row would come back in each round, and block all others.
+    // A request would get status 500 here. But a row would be read again in every round, and block all other rows.
     return invalid("The options are invalid.", "See GET /v1/reference for the valid values.");
   }
 }
@@ -282,7 +282,10 @@ function topicIn(message: Fields, id = ""): string {
   );
 }
 
-/** The converter refuses other types, but takes `retry: 0` for an absent option, so the task's retries would apply. */
+/**
+ * The converter rejects other types, but treats `retry: 0` as an absent option, so the task's default retries would
+ * apply.
+ */
 export function refuseFalsyObjects(policy: Fields): void {
   for (const name of ["timeouts", "retry", "needs"])
     if (!(policy[name] ?? true))
@@ -306,8 +309,8 @@ function keepsFirst(id: string | undefined, { keepFirst = null }: Fields): boole
 }
 
 /**
- * The task and the id are part of it, so that no caller can give its job the keys of another. What follows a dot in
- * the seed gives the job other keys, and still identifies the same call.
+ * The cause includes the task and the id, so that no caller can give its job the keys of another job. A suffix after a
+ * dot in the seed gives the job different keys, but still identifies the same call.
  */
 function causeOf(task: string, id: string | undefined, { seed = null }: Fields) {
   if (seed === null) return undefined;

@@ -70,7 +70,7 @@ export function subscriberSpecs(
   });
 }
 
-/** What follows the dot gives each job its own step keys, and still identifies the same call. */
+/** A suffix after a dot gives each subscriber's job its own step keys, but still identifies the same call. */
 export function memberFor(message: Member, task: string): Member {
   const { cause } = message;
   return { ...message, task, ...(cause !== undefined && { cause: `${cause}.${task}` }) };

@@ -1,4 +1,4 @@
-// Enqueues the rows of the outbox as the members of a request are enqueued, under the same locks (I2).
+// Enqueues the rows of the outbox in the same way as the members of a request, and under the same locks (I2).
 
 import { receiptFor } from "../../../core/ids/outbox.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";

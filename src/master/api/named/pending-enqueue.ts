@@ -24,7 +24,7 @@ export interface Sender {
   readonly onDecided?: (answers: readonly (Answer | undefined)[]) => void;
 }
 
-/** A member on its way. `id` is the job's own if the caller gave none. */
+/** A member that is being decided. `id` is the job's own id if the caller gave none. */
 export interface PendingEnqueue extends CallerRef {
   /** The name of its lock. */
   readonly name: string;

@@ -1,4 +1,5 @@
-// Keeps the resend of a cancel or an event away from a job that has got the caller's id since the first try (I11).
+// Keeps a resent cancel or event from reaching a different job that has taken over the caller's id since the first try
+// (I11).
 
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { LinkedCall } from "../http/handler.ts";
@@ -12,6 +13,6 @@ export function pinOf({ request, params, bytes }: Pinned): RequestKey | undefine
   const sent = requestKey({ request, own: undefined, scope: "pin", content });
   if (sent === null) return undefined;
   if (sent.kind === "client") return { ...sent, client: `pinned/${sent.client}` };
-  // A user's key would take one of a limited number of places for a day. That of a client lasts an hour.
+  // A user's key would count toward a limit for a day, whereas a client's key expires after an hour.
   return { kind: "client", client: sent.key, n: 1, fingerprint: sent.fingerprint };
 }

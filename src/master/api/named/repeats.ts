@@ -30,7 +30,7 @@ type KnownJob = Pick<Job, "number" | "id"> & { readonly spec: JobSettings };
 const repeatsAtOnce = 16;
 const utf8 = new TextDecoder();
 
-/** Returns the answer for each. `pass` is the attempt that has sent them. */
+/** Returns the answer for each repeat. The task token identifies the attempt that has sent them. */
 export async function judgeRepeats(
   context: ApiContext,
   repeats: readonly Repeat[],
@@ -55,7 +55,7 @@ export function isSameCall(a: Member, b: Member): boolean {
   return isSameInput && isSameTenant && a.atWall === b.atWall && a.keepsFirst === b.keepsFirst;
 }
 
-/** A worker answers a task's repeated try from its own records, so it must be able to tell the tenants apart too (I24). */
+/** A worker answers a task's repeated try from its own records, so it must be able to distinguish tenants too (I24). */
 export function withTenantSource(
   { master }: ApiContext,
   answer: EnqueuedView,
@@ -132,8 +132,8 @@ async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): P
 }
 
 /**
- * The SDK of a stored bundle, or of a worker of 0.11.0, sends an enqueue again in every replay, and has no seed that
- * shows it. So a repeated attempt of a function gets any job that an earlier one may have created.
+ * The SDK in a stored bundle, or in a worker of 0.11.0, resends an enqueue in every replay, without a seed that
+ * identifies the call. So a later attempt of a function is given any job that an earlier attempt may have created.
  */
 function mayBeOwnUnseeded(
   { master }: ApiContext,

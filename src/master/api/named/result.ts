@@ -129,7 +129,7 @@ async function confirmForWaits(
   const isHealthy = master.loop.leads && master.leadership.newsAgeMs() <= limits.leaseMs;
   const mayDefer = isHealthy && waits.every((job) => job.waits !== false);
   if (mayDefer && ifNoneHasEnded(master, bearer, waits).length > 0) return leadProof(master);
-  // The lookup runs meanwhile, so a lead in a later term would not vouch for it.
+  // The lookup runs concurrently, so leadership in a later term would not prove that its result is current.
   await confirmLead(
     context,
     master.loop.peek(({ term }) => term),

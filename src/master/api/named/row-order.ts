@@ -37,7 +37,10 @@ export function wantsOrderedKey({ definitions }: State, member: Member | SkeinEr
 
 /** For each of its `parts`, call `admit` for all rows, enqueue them, and call `outcomeOf` for those that were refused. */
 export class RowOrder {
-  /** A waiting row is retried together with the one here. With a minute of its own, a busy key would never catch up. */
+  /**
+   * Maps a waiting row to the row with which it is retried. If each row had its own one-minute delay, a busy key would
+   * never catch up.
+   */
   readonly behind = new Map<string, string>();
   readonly #rows: readonly ReadRow[];
   readonly #waitQueues = new Map<OutboxRow, WaitQueue>();
@@ -63,7 +66,7 @@ export class RowOrder {
     }
   }
 
-  /** Splits the round where a row repeats an id, because an enqueue would not decide that row in its place. */
+  /** Splits the round where a row repeats an id, because a single enqueue would decide that row out of order. */
   *parts(): Iterable<readonly ReadRow[]> {
     const ids = new Set<string>();
     let from = 0;
@@ -96,7 +99,10 @@ export class RowOrder {
       : { ...member, sequence: waitQueue.sequence };
   }
 
-  /** Takes the error that the enqueue has given a row, which may be that of an earlier one. Returns the row's own. */
+  /**
+   * Takes the error that the enqueue returned for a row, which may be an earlier row's error. Returns the row's own
+   * error.
+   */
   outcomeOf({ row, member }: ReadRow, error: SkeinError): SkeinError {
     const waitQueue = this.#waitQueues.get(row);
     if (!waitQueue || error instanceof IdConflict) return error;

@@ -1,7 +1,7 @@
 // Keeps the outbox's messages to one topic in order while some of them wait for a subscriber or for room (C17).
 //
-// A refused row is retried after all new ones. So a topic whose rows may be waiting is closed, and its new rows are
-// refused too. It opens between two rounds, when all its rows are made new again. A new leader knows nothing about
+// A refused row is retried after all new rows. So a topic that may have waiting rows is closed, and its new rows are
+// refused too. It reopens between two rounds, when all its rows are reset to new. A new leader knows nothing about
 // waiting rows, and begins with every topic closed.
 
 import type { State } from "../../../core/state.ts";

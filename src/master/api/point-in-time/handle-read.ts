@@ -1,5 +1,5 @@
-// The running master's part of a read with `at`: it decides who may ask, and passes the question on to the
-// point-in-time process. It adds nothing of now to the answer.
+// The running master's part of a read with `at`. It authorizes the caller, and forwards the query to the point-in-time
+// process. It adds no current data to the response.
 
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -13,7 +13,7 @@ import { waitedFor } from "../tasks/waited.ts";
 
 export const handlePointInTime: PointInTimeHandler = async (context, { route, when }, call) => {
   const { master } = context;
-  // A worker may read itself as it is now, but the past is for viewers.
+  // A worker may read its own current state, but point-in-time queries need a viewer's rights.
   requireAccess(call.bearer, { may: may.view, act: "query past states" });
   // The cast is safe: `call` was validated by the schemas of this route.
   const read = { route, when, params: call.params, query: call.query } as PointInTimeRead;

@@ -1,5 +1,5 @@
-// Tasks at a point in time. The journal records that a task was assigned, but not that its attempt began to run. So no
-// task of the past is `running`: it is `assigned`.
+// Tasks at a point in time. The journal records that a task was assigned, but not that its attempt began to run. So a
+// historical task is never shown as `running`, but as `assigned`.
 
 import { isEnded, unended } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";

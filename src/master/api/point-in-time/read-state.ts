@@ -59,7 +59,7 @@ export async function readHistoricalState<Name extends MomentRoute>(
       return { asOf, missing: { ref: error.ref, nextJob: state.nextJob } };
     }
     if (!(error instanceof SkeinError) || error.kind.status !== 404) throw error;
-    // "There is no worker w3" must not be taken for the present.
+    // An error such as "There is no worker w3" must not be mistaken for a statement about the present.
     throw new SkeinError(error.code, `As of ${asOf.time}: ${error.message}`, { hint: error.hint });
   }
 }

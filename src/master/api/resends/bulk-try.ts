@@ -84,7 +84,7 @@ export class BulkTry {
         ]);
       return { ...view, next };
     }
-    // Only another try of the jobs that were refused can give the reasons.
+    // The reasons for refusals are not journaled, so only another try of the refused jobs can report them.
     const end = facts.get("next") ?? 0;
     const left = facts.get("refused") ? jobs.filter(({ number }) => number > end) : [];
     const view = this.conclude(await change(left));

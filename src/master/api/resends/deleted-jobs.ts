@@ -30,9 +30,9 @@ interface DeletedJob {
 const deletionShare = 0.75;
 
 /**
- * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
- * this one may be all that keeps their resends from finding the id free. With `defersOwn`, it returns the job's own note,
- * which must then be stored with the removal. @throws SkeinError `overloaded`
+ * Call this before the deletion, while holding the lock of the caller's id. It also notes the earlier jobs with that id,
+ * because only this job may be keeping their resends from finding the id free. With `defersOwn`, it returns the job's own
+ * note, which must then be stored with the removal. @throws SkeinError `overloaded`
  */
 export async function noteDeletion(
   parts: Parts,

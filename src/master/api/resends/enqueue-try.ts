@@ -45,7 +45,7 @@ export class EnqueueTry {
   #round = 0;
   #requestId: string | undefined;
 
-  /** Without a key, a resend cannot be told from a new request. */
+  /** Returns undefined without an idempotency key, because a resend is then indistinguishable from a new request. */
   static of(receipts: Receipts, call: Try): EnqueueTry | undefined {
     const key = sentKeyOf(call);
     return key === undefined ? undefined : new EnqueueTry(receipts, call, key);

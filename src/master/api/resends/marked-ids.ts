@@ -1,5 +1,5 @@
-// Job ids that show which request has created them (K16). Any later leader can thus recognize a resend's own job,
-// and neither the journal nor the memory holds anything for it.
+// Job ids that identify the request that created them (K16). Any later leader can thus recognize the job of a resend,
+// without storing anything in the journal or in memory.
 //
 // The first half of such an id is random, and the second is a hash of that half and the creator. Each creator stands
 // for one job, so these ids and their prefixes collide no more often than random ones.

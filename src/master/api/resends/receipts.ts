@@ -32,7 +32,7 @@ const errorBytes = 2_000;
 const formerJobsPerId = 4;
 
 export class Receipts {
-  /** The outcomes of enqueued jobs that no job's id shows. */
+  /** The outcomes of enqueues that cannot be derived from a job's id. */
   readonly enqueues: Recent<EnqueuedView>;
   /** The jobs that the failed tries of a bulk request have changed. */
   readonly partlyDone: Recent<BulkView["items"]>;

@@ -29,7 +29,7 @@ export function sortedNames(state: State, owner: string | undefined): readonly L
   return names;
 }
 
-/** The index of the first name that passes a test which all later names pass too. */
+/** Returns the index of the first name that passes `test`. All later names must pass it too. */
 export function firstWhere(names: readonly ListedName[], test: (name: string) => boolean): number {
   let [low, high] = [0, names.length];
   while (low < high) {

@@ -1,5 +1,5 @@
-// Turns the body of a request into the settings of a schedule. Whatever would make every run fail is refused now,
-// while somebody is there to read why (C5).
+// Turns the body of a request into the settings of a schedule. Anything that would make every run fail is rejected now,
+// while the caller can still see the error (C5).
 
 import { hash } from "node:crypto";
 import type { Bounds, ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";

@@ -28,7 +28,7 @@ export async function handleGateways(
       return { items: all, done: all.some((one) => one.upToDate && !isSilent(one)) };
     },
   );
-  // No revocation would take the key back from a router that has seen it (D14).
+  // The key is withheld on the public port, because it cannot be revoked once a router has seen it (D14).
   return { key: isPublic(request.raw) ? "" : master.services.key, items };
 }
 

@@ -43,7 +43,7 @@ export async function handleSetService(
   if (isAsking && !master.services.term) throw notLeading(master);
   const { version, changed } =
     query.for === undefined ? await decide(context, call) : { version: query.for, changed: false };
-  // New routes and numbers of replicas have been taken, whatever becomes of a deploy beside them.
+  // Changes to routes and replica counts have been applied, even if a deploy in the same request fails.
   const { replicas: _, routes: __, ...ofVersion } = body;
   const mayFail = isAsking || Object.keys(ofVersion).length > 0;
   const done = await deployed(context, call, { version, mayFail });
@@ -70,7 +70,8 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
       environment: change.environment,
     });
   }
-  // The fingerprint is journaled. That of the plain body would let a reader try out passwords.
+  // The fingerprint is journaled. A fingerprint of the plaintext body would let a reader of the journal test password
+  // guesses.
   const content = Buffer.from(JSON.stringify([name, change]));
   const key = requestKey({ request, own: undefined, scope: "default service", content });
   const who = { by: bearer.name, actor: bearer, anyOwner: isAmong(bearer, may.operate) };
@@ -117,6 +118,6 @@ async function deployed(
   const told = await waitUntilDone(context, wait(Math.min(leftMs, limits.gatewaySilentMs)), () => ({
     done: term.haveTable(tableIndex),
   }));
-  // A gateway that speaks but takes no table must not hold up every deploy.
+  // A gateway that sends heartbeats but never acknowledges the routing table must not block deploys.
   return told.done || (leftMs >= limits.gatewaySilentMs && master.services.term === term);
 }

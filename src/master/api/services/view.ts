@@ -1,4 +1,5 @@
-// Converts services into the API's JSON views. Of a version's environment they have only the names.
+// Converts services into the API's JSON views. The views contain the names of a version's variables, but not their
+// values.
 
 import type { Service, Version } from "../../../core/services/service.ts";
 import { isHealthy, jobOf, replicasOf } from "../../../core/services/replicas.ts";
@@ -108,7 +109,7 @@ function versionState({ record }: Service, version: Version): ServiceVersionView
   if (version.number === record.next) return "next";
   if (version.number === record.current) return "current";
   const kind = version.failure?.kind;
-  // A deploy that people replaced or took back says nothing against its code.
+  // A deploy that a user replaced or rolled back is no evidence that its code is faulty.
   return kind === undefined || kind === "replaced" || kind === "taken_back" ? "old" : "failed";
 }
 

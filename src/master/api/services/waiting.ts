@@ -9,8 +9,8 @@ export interface Wait {
 }
 
 /**
- * Calls `read` now and after each change, until it says `done`. Returns what it saw last. The wait also ends with
- * the client, the term and the master.
+ * Calls `read` now and after each change, until it returns `done`. Returns the last result. The wait also ends when the
+ * client disconnects, the term ends or the master stops.
  */
 export async function waitUntilDone<Seen extends { readonly done: boolean }>(
   { master, clock, open }: ApiContext,

@@ -1,4 +1,4 @@
-// GET /v1/services/:service/why: what keeps calls from a service, and which of its replicas are exposed.
+// GET /v1/services/:service/why: what prevents calls from reaching a service, and which of its replicas are exposed.
 
 import { serviceState } from "../../../core/services/status.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";

@@ -39,7 +39,8 @@ export async function handleSendEvent(
   if (outcome === "accepted") return { outcome };
   if (outcome === "late") return late();
   if (outcome === "duplicate" && body.keepFirst) return { outcome };
-  // The sender may be repeating an event whose answer was lost, and must not refund what the job has used (Q4).
+  // The sender may be resending an event whose response was lost. It must not get `late` then, or it would refund a
+  // payment that the job has used (Q4).
   const records = await master.archive.steps(job, task ?? 0, 0);
   const first = records.find((one) => one.type === "event" && one.name === name);
   if (!first && outcome === "ended")
@@ -48,7 +49,10 @@ export async function handleSendEvent(
   return { outcome: "duplicate" };
 }
 
-/** The state does not know which events have been read, and few jobs have enough of them for that to matter. */
+/**
+ * The state does not know which events have been read. Few jobs reach the limit on events, so the archive is asked only
+ * after a `too_large` refusal.
+ */
 async function proposeEvent(master: Master, request: SendEventRequest) {
   const bytes = request.value.length + 512;
   try {
@@ -81,7 +85,10 @@ async function checkSameValue(
   throw eventConflict(name, which);
 }
 
-/** An event that the records of an ended task lack is late only if none is missing. @throws SkeinError `archive_gone` */
+/**
+ * An event that is not among an ended task's records is late only if those records are complete. @throws SkeinError
+ * `archive_gone`
+ */
 async function checkComplete(
   master: Master,
   job: number,

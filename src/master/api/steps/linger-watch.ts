@@ -1,6 +1,6 @@
-// Tells a lingering attempt when it must give up its room (Q5).
+// Notifies a lingering attempt when it must release its capacity on the worker (Q5).
 //
-// The attempts on one worker share a scan of the queues, so the cost does not grow with sleepers times queues.
+// The attempts on one worker share a scan of the queues, so the cost is not the product of lingering attempts and queues.
 
 import type { AttemptName } from "../../../core/flows/flow.ts";
 import { wantedPermits } from "../../../core/placement/awaited-room.ts";
@@ -10,7 +10,7 @@ import type { CancelTimer } from "../../../lib/clock.ts";
 import { onInterval } from "../../../lib/deadline.ts";
 import type { ApiContext } from "../http/handler.ts";
 
-/** How soon a lingering attempt learns that a task waits for its room. A check per batch would cost much more. */
+/** How soon a lingering attempt learns that a task is waiting for its capacity. A check per batch would cost much more. */
 const checkMs = 25;
 
 interface Scan {
@@ -33,7 +33,7 @@ export function watchLingering(
   return onInterval(clock, checkMs, () => master.loop.peek(check) || onEnd());
 }
 
-/** A scan also expires with time, because a rate can release a task without a batch. */
+/** A cached scan also expires with time, because a rate limit can release a task without a new batch. */
 function recentScan(state: State, worker: Worker, now: number): Scan {
   const known = scans.get(worker);
   if (known?.index === state.index && now - known.at < checkMs) return known;

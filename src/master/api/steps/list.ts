@@ -72,7 +72,10 @@ async function stepsView(context: ApiContext, call: Call<"steps">): Promise<Step
   };
 }
 
-/** The records say only that a child has ended, until its parent has continued past it. */
+/**
+ * Reads the children's states from the archive. Until the parent has continued past a child, its records show only that
+ * the child has ended.
+ */
 async function addChildStates(archive: Archive, items: readonly StepView[]): Promise<void> {
   for (const item of items) {
     if (item.child === undefined || item.state === "waiting") continue;
@@ -166,7 +169,7 @@ function interruptionOf(record: ArchivedStep): TryView["error"] {
   return { name: "Interrupted", message: `it returned after an abort: ${record.call?.unusable}` };
 }
 
-/** Returns undefined for a record that is no item of its own. */
+/** Returns undefined for a record that does not become an item of its own. */
 function kindOf(record: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
   const { type, value } = record;
   if (type === "started" || isInterrupted(record)) return "step";
@@ -189,7 +192,7 @@ function endOf({ type, value, call }: ArchivedStep): Partial<StepView> {
 
 function errorOf(json: string): TryView["error"] {
   const error = parsed(json);
-  // A slot has written it.
+  // The cast is safe, because a slot has written this error.
   const { stack, cause } = (error ?? {}) as { stack?: unknown; cause?: unknown };
   return {
     ...titleOf(error),
@@ -199,7 +202,7 @@ function errorOf(json: string): TryView["error"] {
 }
 
 function titleOf(error: unknown): NonNullable<StepView["error"]> {
-  // A slot has written it.
+  // The cast is safe, because a slot has written this error.
   const { name = "Error", message = "", hint } = (error ?? {}) as Partial<TaskError>;
   return { name: String(name), message: String(message), ...(hint && { hint: String(hint) }) };
 }

@@ -1,8 +1,8 @@
-// Places the recorded tries of steps in their attempts, and on the masters' clock.
+// Assigns the recorded tries of steps to their attempts, and converts their times to the masters' clock.
 //
 // A worker measures only durations, which count from the attempt's start. Every record of the attempt, and its end,
-// reached the leader some time after the measurement, so each gives a latest possible start. The earliest of these is
-// the best estimate: a record that has waited out an outage does not move its step.
+// reached the leader some time after the measurement, so each gives an upper bound for the start. The lowest bound is the
+// best estimate, so a record that was delayed by an outage does not shift its step.
 
 import { latestStartOf } from "../../../display/step-durations.ts";
 import type { RunningStepView, TryView } from "../../../protocol/apps/step-views.ts";

@@ -38,7 +38,8 @@ export function undoCodeOf(state: State, undo: Job, original: Job): UndoCode {
   if (!own) return { code, sinceWall: Infinity };
   if (worker.info.isUnversioned)
     return { code, sinceWall: worker.changedWall, worker: worker.info.id };
-  // A version that was dropped had left before one of its app that is kept, whatever tasks that has.
+  // A version that the state has dropped had left before every retained version of its app, so those count whatever their
+  // tasks are.
   const others = [
     ...(state.apps.get(worker.info.app?.name ?? "")?.versions.values() ?? []),
     ...versionsWith(state, original.spec.task).map(({ version }) => version),

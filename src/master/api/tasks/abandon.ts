@@ -1,5 +1,6 @@
-// POST /v1/jobs/:job/tasks/:task/abandon: stops waiting for an overdue attempt (H8). Its worker reports it with the
-// reason of its abort, so everything that follows is as if its function had settled. A repeat changes nothing.
+// POST /v1/jobs/:job/tasks/:task/abandon: stops waiting for an overdue attempt (H8). Its worker then reports the attempt
+// as ended, with the reason for which it was aborted, exactly as if its function had settled. A repeated request changes
+// nothing.
 
 import { workerOf } from "../../../core/columns.ts";
 import type { AttemptName } from "../../../core/flows/flow.ts";

@@ -1,5 +1,5 @@
-// POST /v1/cache:find: finds the earlier results of a worker's attempts. It changes nothing. The worker reports a hit
-// like any success, so the usual rules hold if the attempt is superseded or a file goes meanwhile.
+// POST /v1/cache:find: looks up cached results for a worker's attempts. It changes nothing. The worker reports a hit like
+// any success, so the usual rules apply if the attempt is superseded or a file is deleted meanwhile.
 
 import { isCurrent } from "../../../core/tasks.ts";
 import { workerOf } from "../../../core/columns.ts";

@@ -67,7 +67,7 @@ export function foundPage(viewer: TaskViewer, state: State, listing: Listing): L
   return { items, total, nextCursor, ...(said.length > 0 && { partial: said.join(" ") }) };
 }
 
-/** The counters include all jobs, so those of the rows follow from the objects. */
+/** Counts the packed jobs in these phases. The counters include all jobs, so this subtracts the unpacked ones. */
 function packedIn(state: State, phases: readonly JobPhase[]): number {
   if (phases.length === 0 || state.jobs.packedCount === 0) return 0;
   const counts = workIn(state, [...state.kinds.byQueue.keys()]).jobs;

@@ -53,7 +53,7 @@ export async function handleTaskImage(
   const read: Read = (hash, length) =>
     readStart(context.master, request, { hash, length, signal: left.signal });
   const image = await imageOf(outcome, read).catch((error: unknown) => {
-    // A page that scrolls on gives up its requests, which is no fault.
+    // The dashboard aborts its requests for images that have scrolled out of view, which is not an error.
     if (!left.signal.aborted) throw error;
   });
   if (left.signal.aborted || reply.sent) reply.hijack();

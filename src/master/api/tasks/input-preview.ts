@@ -71,7 +71,7 @@ function runsOf(tasks: readonly number[]): Run[] {
   return runs;
 }
 
-/** The label of one task. Its reader has more to show, so an archive error only omits it. */
+/** The label of one task. The caller has more to show, so an archive error only omits the label. */
 export async function readLabel(
   archive: Pick<Archive, "inputs">,
   job: number,

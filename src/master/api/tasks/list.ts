@@ -92,7 +92,7 @@ async function withRuns(
   return { ...page, items };
 }
 
-/** Adds the error of its last attempt to each held task, because a person decides by it. */
+/** Adds to each held task the error of its last attempt, which a person needs to decide about a retry. */
 async function withErrors(
   archive: Archive,
   job: number,

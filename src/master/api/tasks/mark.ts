@@ -1,4 +1,5 @@
-// POST /v1/jobs/:job/tasks/:task/mark: gives an unfinished task its outcome by hand. A repeat changes nothing.
+// POST /v1/jobs/:job/tasks/:task/mark: sets the outcome of an unfinished task manually. A repeated request changes
+// nothing.
 
 import { endedText } from "../../../core/jobs/mark.ts";
 import { blockingLoss } from "../../../core/lost-commits/exposure.ts";
@@ -33,7 +34,9 @@ export async function handleMarkTask(
   return warnings.length > 0 ? { ...marked, warnings } : marked;
 }
 
-/** An operator marks a task to keep its work from running, but the children of a success continue (F3). */
+/**
+ * An operator marks a task to prevent its work, but the children of a task that is marked as succeeded keep running (F3).
+ */
 function warningsOf(state: State, number: number, task: number): string[] {
   const job = state.jobs.get(number);
   if (!job) return [];

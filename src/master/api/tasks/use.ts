@@ -98,7 +98,10 @@ function isNamedAlone({ spec }: JobWithSpec): boolean {
   return spec.code.kind === "app" && spec.perSlot === undefined;
 }
 
-/** The job, and the latest of its name. Those that wait would only crowd out those that have run. */
+/**
+ * Returns the job and the latest ended jobs of the same task. Waiting jobs are excluded, because they have no
+ * measurements.
+ */
 async function namesakes({ master }: ApiContext, job: JobWithSpec): Promise<JobWithSpec[]> {
   const { items } = await master.archive.jobs({
     limit: namesakesMax,
@@ -114,7 +117,10 @@ function median(values: readonly number[]): number | undefined {
   return values.toSorted((a, b) => a - b)[values.length >> 1];
 }
 
-/** Failures may have ended before their real work. Of tiny tasks, only those that were held up are measured. */
+/**
+ * Whether the measurements are representative. Failed attempts may have ended before their real work, and very short
+ * tasks are measured only when they were delayed.
+ */
 function isTypical(jobs: readonly JobWithSpec[]): boolean {
   const sum = (of: (job: JobWithSpec) => number) => jobs.reduce((all, job) => all + of(job), 0);
   const computed = sum(({ counts, cache }) => cache?.computed ?? counts.succeeded);

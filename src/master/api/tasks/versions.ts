@@ -1,5 +1,5 @@
-// Finds the version of its app that each attempt of a named job ran. The timeline has a row whenever a worker
-// takes up a version, so an attempt costs the archive nothing more (U7).
+// Finds the app version that each attempt of a named job ran. The timeline has a row whenever a worker switches to a
+// version, so the archive need not store a version per attempt (U7).
 
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { parseFilter } from "../../../protocol/filter.ts";

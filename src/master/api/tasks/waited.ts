@@ -26,7 +26,10 @@ export async function waitedFor(
   return master.pointInTime.ask("waited", { job, task, until, runs }, untilClosed(reply));
 }
 
-/** `started` is too early if no master led for a while before it. The run time corrects that, if it is known. */
+/**
+ * `started` is too early if the cluster had no leader for a while before the start. The run time corrects that, if it is
+ * known.
+ */
 function runOf(attempt: AttemptRecord): Span {
   const { started, ended, micros } = attempt;
   const byRunTime = micros > 0 ? Math.floor(ended - runMsOf(attempt)) : 0;

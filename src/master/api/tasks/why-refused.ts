@@ -1,5 +1,5 @@
 // Explains a refused task below feature level 12. It cannot be parked there, so its attempt has ended with another
-// reason (Q33), and only the attempt's error tells the cause and the remedy.
+// reason (Q33), and only the attempt's error shows the cause and the remedy.
 
 import { parseError } from "../../../core/jobs/parse-error.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -18,12 +18,12 @@ export function withDeferredRefusal(view: WhyView, attempts: readonly AttemptRec
   const last = attempts.at(-1);
   if (view.phase !== "retrying" || !last?.error || !deferralReasons.has(last.code)) return view;
   const { message, hint, fields } = parseError(last.error);
-  // Spreading anything is safe.
+  // Spreading is safe for a value of any type.
   const { code }: Record<string, unknown> = { ...(fields as object) };
   if (!refusalCodes.has(code) || typeof message !== "string") return view;
   const verdict = `Its workflow was refused: ${message}`;
   const texts = typeof hint === "string" ? [verdict, hint] : [verdict];
-  // The sentence about its backoff would name the reason that stands in for the refusal.
+  // Drop the sentence about the backoff, which would name the substitute end reason instead of the refusal.
   const others = view.reasons.filter(({ text }) => text !== view.verdict);
   const own = texts.map((text) => ({ rule: "refused", text, workers: [] }));
   return { ...view, verdict, reasons: [...own, ...others] };

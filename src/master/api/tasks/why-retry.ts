@@ -1,4 +1,4 @@
-// Adds to the explanation of a failed task what speaks against a plain retry.
+// Adds the risks of a plain retry to the explanation of a failed task.
 
 import { shortId } from "../../../text/format.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
@@ -9,7 +9,7 @@ import { retryWarningOf } from "../../retries/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { remedyText } from "../../records/replay-advice.ts";
 
-/** An undo is owed until it has run, so a risk that does not rule out its retry comes with the command. */
+/** An undo must run eventually. So unless the risk rules out retrying it, the text also includes the retry command. */
 export async function retryRiskText(
   context: ApiContext,
   job: JobView,

@@ -6,7 +6,7 @@ import type { WorkStall } from "../../health/progress/progress-watch.ts";
 
 export interface StallFacts {
   readonly stall: WorkStall | undefined;
-  /** The journal has a stall of its queue, and a new leader cannot tell yet which tasks are behind it. */
+  /** The journal records a stall of the task's queue, and a new leader does not know yet which tasks that stall blocks. */
   readonly hasInheritedStall: boolean;
 }
 

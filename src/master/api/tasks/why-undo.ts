@@ -17,11 +17,11 @@ import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
 import { retryRiskText } from "./why-retry.ts";
 
-/** Only the last attempt's error tells that an undo is retried beyond its attempts (Q36). */
+/** Only the last attempt's error shows that an undo is being retried beyond its limit of attempts (Q36). */
 export function withOutage(view: WhyView, attempts: readonly AttemptRecord[]): WhyView {
   const last = view.phase === "retrying" ? attempts.at(-1) : undefined;
   if (!last?.error || !hasStepRetry(last.error)) return view;
-  // A task can write its own report, and spreading anything is safe.
+  // A task can write its own report, so this may be any value. Spreading is safe for all of them.
   const { step, untilWall }: Record<string, unknown> = {
     ...(parseError(last.error).stepRetry as object),
   };

@@ -130,7 +130,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const ahead = outlook(state, found, task, time, { unhealthy, wall });
       const cannotBeHelped = said.state === "ready" && !pools.some(({ helps }) => helps);
       const stuck = cannotBeHelped && isStuck(state, found, unhealthy);
-      // A finished step resets the failures, so the attempts do not tell how many are left.
+      // A finished step resets the failure count, so the number of attempts does not show how many are left.
       const isUncounted =
         found.spec.serves ?? stepsOf(found, task) ?? hasUnlimitedAttempts(state, found);
       const tries = isUncounted ? undefined : policyOf(state, found.spec).retry.attempts;
@@ -162,7 +162,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
   return { ...view, reasons: [...view.reasons, { rule: "archive", text, workers: [] }] };
 }
 
-/** The advice to start a worker gives way to what the pools do. */
+/** If autoscaling pools are handling the task, their status replaces the advice to start a worker. */
 function withPools(
   known: Explanation,
   fetches: readonly Reason[],
@@ -414,7 +414,7 @@ interface Tally {
 function attemptText(record: AttemptRecord, { failures, tries, mayHold, isLast }: Tally): string {
   const { code, charged } = record;
   const reason = capitalized(withDetail(outcomeReason(code).text, errorMessage(record.error)));
-  // Nobody can tell how far it got, because a worker's last reports are lost with it.
+  // It is unknown how far the attempt got, because a worker's last reports are lost with it.
   if (code === endReasons.workerLost.code)
     return `${reason}. The attempt may have run, in part or in full.`;
   if (!charged) return `${reason}. This does not count as a failure.`;
@@ -431,7 +431,7 @@ function attemptText(record: AttemptRecord, { failures, tries, mayHold, isLast }
   return `${reason}. Failure ${failures}${of}; ${then}.`;
 }
 
-/** Failures are counted for the whole gang, so one member's attempts do not tell their number. */
+/** Failures are counted for the entire gang, so one member's attempts do not show the failure count. */
 function memberText({ code, charged, error }: AttemptRecord): string {
   const counts = charged ? " This counts as one failure of its gang." : "";
   return `${capitalized(withDetail(outcomeReason(code).text, errorMessage(error)))}.${counts}`;

@@ -1,4 +1,4 @@
-// GET and POST /v1/tokens/derived: registers the tokens that follow from the database's URL (D22).
+// GET and POST /v1/tokens/derived: registers the tokens that a holder of the database's URL can derive (D22).
 //
 // These requests carry a signed claim instead of a token, so they are served before the auth check. A request
 // with any other bearer reaches that check, and is refused like one for an unknown route.
@@ -33,7 +33,7 @@ export class DerivedRoute {
     const [, encoded = ""] = proof.split(".");
     if (!isEqual(proof, this.#tokens.derivation.proofOfEncoded(method, encoded))) return undefined;
     try {
-      // Its author has the cluster's own token.
+      // The cast is safe, because the claim's author has the cluster's own token.
       return JSON.parse(Buffer.from(encoded, "base64url").toString()) as Claim;
     } catch {
       return undefined; // It is not a claim.

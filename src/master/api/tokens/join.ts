@@ -75,7 +75,10 @@ export function isConnected(master: Master, role: TokenRole, name: string): bool
   return role === "worker" && sessions.hearsId(name);
 }
 
-/** The core refuses a token that ended while its request waited. This replaces that refusal by the auth check's. */
+/**
+ * The core refuses a token that ended while its request waited. This replaces that refusal with the error of the auth
+ * check.
+ */
 export function explained({ bearers }: ApiContext, { hash }: Bearer) {
   return async (error: unknown): Promise<never> => {
     const isSpent = error instanceof SkeinError && error.code === "unauthorized";

@@ -1,4 +1,4 @@
-// The routes that list, make and end tokens and invitations.
+// The routes that list, create and revoke tokens and invitations.
 
 import {
   actingName,
@@ -61,7 +61,7 @@ export async function handleMakeToken(
   return tokenView(token, clock.wall());
 }
 
-/** A router has seen the CLI's derived token, and must not exchange it for one that lasts (D22). */
+/** A router has seen the CLI's derived token, and must not be able to exchange it for a long-lived token (D22). */
 function checkSignedIfDerived(
   { master, bearers }: ApiContext,
   { bearer, body, request }: Call<"makeToken">,
@@ -155,7 +155,7 @@ function servicesActingAs({ services }: State, name: string): string[] {
   return acting.map((record) => record.name).sort();
 }
 
-/** Leaves out the receipts of masters' joins. They open nothing, and ending one would not remove the master. */
+/** Omits the receipts of masters' joins. They grant no access, and revoking one would not remove the master. */
 function viewsOf({ tokens }: State, wall: number): TokenView[] {
   const shown = [...tokens.values()].filter(
     ({ role, invitation }) => invitation || role !== "master",

@@ -65,7 +65,8 @@ async function skipFor(
 ): Promise<AcceptedJob | undefined> {
   const skip = ({ number }: JobJson) =>
     ({ ok: true, job: number, isNew: false, skipped: true }) as const;
-  // Hashing needs a second pass over the inputs and their files, so the client first sees whether it must.
+  // Hashing needs a second pass over the inputs and their files, so the client first asks without a hash whether one is
+  // needed.
   if (wanted === undefined) return jobs[0] && skip(jobs[0]);
   for (const job of jobs) {
     const mayShare =

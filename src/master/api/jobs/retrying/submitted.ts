@@ -34,7 +34,7 @@ import { StillStopping, whenStopped } from "../../../retries/stopping.ts";
 
 type Decision = Parameters<typeof requestSubmit>[1];
 
-/** Has a submit decided again, with the runs that the core has asked for. */
+/** Proposes a submit again, together with the earlier runs that the core has asked for. */
 export function submitWithRuns(
   context: ApiContext,
   decision: Decision,
