@@ -3,7 +3,7 @@
 
 import { startThreadsEarly } from "../lib/thread.ts";
 
-/** Dispose of the result once the master has started. A master on etcd or PostgreSQL leaves the journal's unused. */
+/** Dispose of the result once the master has started. A master on etcd or PostgreSQL leaves the journal's thread unused. */
 export function startStoreThreads(): AsyncDisposable {
   return startThreadsEarly({
     journal: new URL("../journal/sqlite/journal-thread.ts", import.meta.url),

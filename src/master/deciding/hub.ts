@@ -12,7 +12,7 @@ import type { Position } from "../../protocol/outcome-stream.ts";
 export interface HubListener {
   readonly onBlock?: (at: Position, block: Uint8Array) => void;
   readonly onEnd?: (at: Position, state: "succeeded" | "failed" | "cancelled") => void;
-  /** The job has ended before, and now the archive has lost its outcomes. */
+  /** The job ended earlier, and its outcomes have now been deleted from the archive. */
   readonly onDeleted?: () => void;
   /** The task has new records of steps. */
   readonly onSteps?: (task: number) => void;
@@ -144,7 +144,7 @@ export class OutcomeHub {
     for (const listener of this.#listeners.get(job) ?? []) listener.onDeleted?.();
   }
 
-  /** Called after a rebuild, whose batches notified nobody. */
+  /** Called after a rebuild, because the batches that it replayed notified no listener. */
   missed(): void {
     this.#recent.clear();
     this.#older.clear();

@@ -41,7 +41,7 @@ export class MemoryBudget {
   /** The heap that one request may take once it is parsed. */
   get parsedBytesMax(): number {
     const { bytes, heapBytes } = this.own;
-    // No master runs in less than its reserve, whatever it was told.
+    // A master always uses at least its reserve, even if it was configured with less memory.
     const share = Math.max(bytes, limits.masterReserveBytes) * limits.parsedShare;
     return Math.floor(Math.min(share, heapBytes * parsedHeapShare));
   }

@@ -40,7 +40,7 @@ interface KnownWait extends Wait {
   watch?: Watch;
 }
 
-/** Its times count this master's checks. */
+/** The times in a watch are logical: they count this master's checks. */
 interface Watch {
   readonly firstAt: number;
   lastAt: number;

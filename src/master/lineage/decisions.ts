@@ -1,4 +1,4 @@
-// Tells whether a user has decided a job's outcome. Only a forced retry of that job reverses such a decision (Q26).
+// Determines whether a user has decided a job's outcome. Only a forced retry of that job reverses such a decision (Q26).
 
 import { endReasons } from "../../protocol/model.ts";
 import { isCancelNote } from "../../protocol/model/steps.ts";
@@ -7,7 +7,10 @@ import type { JobJson } from "../storage/archive/job-json.ts";
 import type { Decision } from "./lineage.ts";
 import { jobWithId } from "./load.ts";
 
-/** The decision that has kept the job from succeeding. One about a single task counts, because a retry would run it. */
+/**
+ * The decision that has kept the job from succeeding. A decision about a single task counts too, because a retry would
+ * run that task.
+ */
 export async function decisionOn(
   archive: ArchiveReads,
   job: JobJson,

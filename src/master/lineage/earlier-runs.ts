@@ -30,7 +30,7 @@ export class EarlierRuns {
     this.line = line;
   }
 
-  /** Its own original is no longer retained, unless it is the first run. */
+  /** The oldest retained run. Unless it is the first run, its own original has been pruned. */
   get oldest(): JobJson {
     return this.line.at(-1) ?? this.line[0];
   }
@@ -79,7 +79,7 @@ export class EarlierRuns {
   }
 }
 
-/** Otherwise the undo of each task of a large map would read all outcomes of the map's original. */
+/** A cache. Without it, the undo of each task of a large map would read all outcomes of the map's original. */
 const failedByJob = new Map<string, Uint32Array>();
 const cachedJobsMax = 16;
 

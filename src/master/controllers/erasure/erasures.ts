@@ -1,5 +1,6 @@
-// Drives the erasures that the state lists as under way, while this master leads (A20). So an erasure ends even if its
-// caller or its first leader has died. A round does all that can be done, and says what the rest waits for.
+// Drives the erasures that the state lists as in progress, while this master leads (A20). So an erasure completes even if
+// its caller or its first leader has died. Each round does all the work that it can, and reports what blocks the
+// remainder.
 
 import { setImmediate } from "node:timers/promises";
 import { asError } from "../../../lib/as-error.ts";
@@ -16,7 +17,7 @@ export interface Obstacle {
   readonly hint?: string | undefined;
   /** The number of the unfinished job that it is about. */
   readonly job?: number;
-  /** Set if only a person can lift it. */
+  /** Set if only a person can remove the obstacle. */
   readonly error?: SkeinError;
 }
 
@@ -30,15 +31,15 @@ export interface ErasurePorts {
 
 interface Run {
   obstacle: Obstacle | undefined;
-  /** Those who wait for the end of a round that has not begun. */
+  /** The callers that wait for the end of the next round. */
   readonly waiting: (() => void)[];
-  /** Ends the rest between two rounds. */
+  /** Ends the pause between two rounds. */
   wake: (() => void) | undefined;
   isHurried: boolean;
 }
 
 const restMs = { first: 10, max: 2_000 };
-/** A rest this much longer than its round leaves a blocked erasure a fifth of the time. */
+/** The pause is this many times as long as the round, so a blocked erasure uses at most a fifth of the time. */
 const restFactor = 4;
 const forgetEveryMs = 60_000;
 
@@ -59,7 +60,7 @@ export class Erasures {
     if (this.#ports.loop.peek(({ erasures }) => erasures.size) > 0) this.#review.within(0);
   }
 
-  /** Begins a round without the usual rest. */
+  /** Begins a round without the usual pause. */
   hurry(key: string): void {
     const run = this.#runOf(key);
     run.isHurried = true;
@@ -75,7 +76,7 @@ export class Erasures {
     return this.#runs.get(key)?.obstacle;
   }
 
-  /** A round may be cut off anywhere, so this does not wait for it. */
+  /** A round is safe to interrupt at any point, so this does not wait for it. */
   stop(): void {
     this.isStopped = true;
     this.#review.stop();

@@ -95,14 +95,14 @@ function belongsTo(state: State, { tenant, app }: ErasureTarget, row: RowOwner):
   );
 }
 
-/** As the leader reads a row's option. */
+/** Reads a row's option in the same way as the leader does when it enqueues the row. */
 function textOf(json: string | null): string | undefined {
   if (json === null || !/^(?:".*"|[-\d].*|true|false)$/s.test(json)) return undefined;
   try {
     const value = parseExact(json);
     return value instanceof JsonNumber ? value.text : String(value);
   } catch {
-    // It was cut off, so it is too long for a tenant.
+    // The JSON was truncated, so it is too long to be a tenant.
     return undefined;
   }
 }

@@ -93,8 +93,8 @@ const windows = {
 };
 
 /**
- * Pages of job numbers, newest first, so that no job starts in the place of one that was just cancelled. `Archive.jobs` would
- * count all the tenant's jobs again for each page.
+ * Returns pages of job numbers, newest first, so that cancelling a job does not let a later job of the tenant start. It
+ * avoids `Archive.jobs`, which would count all of the tenant's jobs again for each page.
  */
 async function numbersOfTenant(
   archive: Archive,
@@ -202,7 +202,10 @@ function waitFor(job: ScannedJob | JobRow): Obstacle {
   return { text: `Job ${name} is ${phaseOf(job) ?? "being undone"}.`, hint, job: job.number };
 }
 
-/** A job goes after its descendants of other tenants, because the next leader could find those only through it. */
+/**
+ * A job is deleted after its descendants in other tenants, because the next leader could find those only through this
+ * job.
+ */
 async function deleteAll(archive: Archive, erasure: Erasure, take: Take): Promise<number> {
   let deleted = 0;
   for await (const rows of pagesOfTenant(archive, erasure)) {
@@ -213,7 +216,7 @@ async function deleteAll(archive: Archive, erasure: Erasure, take: Take): Promis
   return deleted;
 }
 
-/** Those that are not among the rows, newest first. */
+/** Returns the descendants that are not among the rows, newest first. */
 export async function descendantsOf(
   archive: Archive,
   rows: readonly JobHead[],

@@ -1,9 +1,9 @@
-// Finds the job of a committed row that is still in the outbox, so that no caller is told that it does not exist.
+// Finds the job of a committed row that is still in the outbox, so that no caller gets `not_found` for that job.
 //
 // - A row is deleted only when its job is durable (I7). So a lookup that misses first the row and then the job is final.
 // - The row waits for its turn, because it must not overtake earlier rows with its id or its ordered key.
-// - Concurrent lookups share one query, and a slow query is followed by a rest. So a flood of unknown ids
-//   takes a bounded share of the database's time.
+// - Concurrent lookups share one query, and a slow query is followed by a pause. So a flood of unknown ids takes a
+//   bounded share of the database's time.
 
 import type { OutboxTable, WaitingRow } from "../../../journal/postgres/outbox.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -23,15 +23,15 @@ interface Lookup {
   readonly rows: Promise<ReadonlyMap<string, WaitingRow>>;
 }
 
-/** After this long, the client is told to ask again. */
+/** After this long, the client gets a retryable error. */
 const waitMs = 3_000;
-/** A query that is this fast needs no rest. */
+/** A query that is this fast needs no pause after it. */
 const fastMs = 20;
 const restFactor = 3;
 
 export class CommittedJobs {
   readonly #ports: CommittedPorts;
-  /** The query that has not begun. One that has may miss a later commit. */
+  /** The next query, which has not begun. A query that is already running may miss a later commit. */
   #next: Lookup | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #restUntil = 0;

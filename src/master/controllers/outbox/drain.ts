@@ -2,7 +2,8 @@
 // deletes them. It keeps no cursor, because transactions commit out of order.
 //
 // - The rows of a round are enqueued only in the term in which they were read.
-// - An outbox that has had no row for `inUseMs` is polled once per second. LISTEN would hear nothing through a pooler.
+// - An outbox that has had no row for `inUseMs` is polled once per second. LISTEN would not work through a connection
+//   pooler.
 // - No round reads before all rows with a receipt are deleted (I8). So no row makes a second job.
 
 import { receivedRows } from "../../../core/ids/outbox.ts";
@@ -20,13 +21,16 @@ export interface Drained {
   /** The rows whose jobs are durable. */
   readonly done: readonly string[];
   readonly refused: ReadonlyMap<string, SkeinError>;
-  /** Those of them whose id has another job. A retry would create theirs at whatever time that job is removed. */
+  /**
+   * The refused rows whose id belongs to another job. They are not retried, because a retry would create their job at the
+   * arbitrary time when that job is removed.
+   */
   readonly setAside?: ReadonlySet<string>;
   /** For a row that was refused only to keep the order of its ordered key, the row that it is retried with. */
   readonly behind?: ReadonlyMap<string, string>;
   /** How long it took to look for such rows. */
   readonly lookupMs?: number;
-  /** Why the fate of the other rows is not known. */
+  /** The error that has left the outcome of the other rows unknown. */
   readonly failure: SkeinError | undefined;
 }
 
@@ -52,7 +56,10 @@ const inUseMs = 5 * 60_000;
 const afterFailureMs = 1_000;
 const migrateAgainMs = 60_000;
 const countEveryMs = { some: 1_000, none: 30_000 };
-/** Dead rows behind a long transaction make a read slow. A rest this much longer leaves it a tenth of the time. */
+/**
+ * Dead rows behind a long transaction make a read slow. The pause is this many times as long as the read, so reads use at
+ * most a tenth of the time.
+ */
 const restFactor = 9;
 
 export class OutboxDrain {
@@ -71,7 +78,7 @@ export class OutboxDrain {
   readonly #next: Deadline;
   #isInRound = false;
   #isStopped = false;
-  /** Those who wait for the end of a round. */
+  /** The callers that wait for the end of a round. */
   #awaiting: (() => void)[] = [];
 
   constructor(ports: DrainPorts) {
@@ -85,7 +92,7 @@ export class OutboxDrain {
     if (!this.#isInRound) this.#next.within(0);
   }
 
-  /** Starts a round without the usual rest, unless the last one has failed. Resolves when a round ends. */
+  /** Starts a round without the usual pause, unless the last round has failed. Resolves when a round ends. */
   nextRound(): Promise<void> {
     if (!this.#isInRound && !this.#failure) this.#next.within(restFactor * this.#lastReadMs);
     return new Promise((resolve) => this.#awaiting.push(resolve));
@@ -95,7 +102,7 @@ export class OutboxDrain {
     return { schema: this.#ports.table.schema, refused: this.#refused, failure: this.#failure };
   }
 
-  /** A round may be cut off anywhere, so this does not wait for a database that hangs. */
+  /** A round is safe to interrupt at any point, so this does not wait for a database that hangs. */
   stop(): void {
     this.#isStopped = true;
     this.#next.stop();
@@ -106,13 +113,13 @@ export class OutboxDrain {
     const restMs = await this.#turn();
     this.#isInRound = false;
     if (!this.#ports.loop.leads) this.#refused = this.#failure = undefined;
-    // On the tick, the poll shares a statement with the others.
+    // When aligned with the idle tick, this poll shares one SQL statement with the master's other polls.
     else if (restMs === restTickMs && !this.#failure) this.#next.byTick(restMs);
     else this.#next.within(restMs);
     for (const resolve of this.#awaiting.splice(0)) resolve();
   }
 
-  /** Returns how long to rest. */
+  /** Returns how long to pause. */
   async #turn(): Promise<number> {
     const { loop, log } = this.#ports;
     if (!loop.leads || loop.rebuilding) return everyMs;
@@ -132,9 +139,10 @@ export class OutboxDrain {
   }
 
   /**
-   * Only a leader migrates, so an older one keeps its limit while standbys are upgraded (I17). This does not wait for
-   * the feature level, which a replaced master delays for minutes. It does wait for the end of a level cap, because after a
-   * rollback the function would accept rows that no master can enqueue. The function that publishes also waits for the level.
+   * Only a leader migrates the SQL function, so an older leader keeps its limit while standbys are upgraded (I17). This
+   * does not wait for the feature level, which a replaced master delays for minutes. It does wait for the end of a level
+   * cap, because after a rollback the function would accept rows that no master can enqueue. The function that publishes
+   * also waits for the level.
    */
   async #migrate(): Promise<void> {
     const { table, clock, log, loop } = this.#ports;

@@ -1,5 +1,5 @@
-// Tells a scaler outside Skein, such as KEDA, how many workers a pool needs now. That scaler has its own delays
-// and names its workers as it likes, so a worker belongs to the pool by its --pool alone. Hosted workers belong to none.
+// Computes how many workers a pool needs now, for an external scaler such as KEDA. That scaler has its own delays and
+// chooses its own worker names, so only a worker's --pool decides its pool. Hosted workers belong to no pool.
 
 import { needOf } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
@@ -25,7 +25,8 @@ export class DemandGauge {
       .filter((worker) => worker.info.pool === pool && !worker.hosted && !isAway(worker))
       .toSorted((a, b) => b.registeredTime - a.registeredTime);
     const up = there.filter((worker) => !isDraining(worker));
-    // A worker that has left says nothing: the next one may be larger, and work that needs it would wait forever.
+    // Ignore the size of workers that have left: the next worker may be larger, and work that needs it would wait
+    // forever.
     const shape = there[0] ? shapeOf(there[0]) : askedShape(asked);
     const query = { shape, up: new Set(up), max, time, times: this.#times };
     const demand = isStopped ? { work: 0, blocked: 0 } : demandOf(state, query);
@@ -46,7 +47,7 @@ export class DemandGauge {
   }
 }
 
-/** Without a size, any work asks for a first worker, which then shows the size. */
+/** If no size is given, any work requests a first worker, whose registration then reveals the size. */
 function askedShape({
   cpus = Infinity,
   memory = Infinity,

@@ -1,4 +1,5 @@
-// Says how many more waiting tasks their limits on calls would let run at once, so that a pool buys no machines for others.
+// Computes how many more waiting tasks their call limits would let run concurrently, so that a pool adds no machines for
+// the rest.
 
 import { chargesOf, usesOf } from "../../../core/call-limits/charges.ts";
 import { isBlocked } from "../../../core/call-limits/lanes.ts";
@@ -11,7 +12,10 @@ interface Wanted {
   readonly runMs: () => number;
 }
 
-/** `rooms` has what earlier jobs have left of each bucket. It reads no input, so a cost from there counts as 1. */
+/**
+ * `rooms` has the capacity that earlier jobs have left in each bucket. This reads no inputs, so a cost that comes from an
+ * input counts as 1.
+ */
 export function takeLimitRoom(
   state: State,
   { spec, number }: Job,

@@ -18,11 +18,11 @@ export interface PoolMember extends Member {
 export interface MemberRules {
   /** How long a worker must be lost before its machine is removed. */
   readonly lostMs: number;
-  /** Undefined if the machine must stay until that is certain. */
+  /** Undefined while the count is uncertain, in which case the machine must stay. */
   lastCopiesOn(worker: Worker): number | undefined;
 }
 
-/** The journal keeps this reason, so a new leader can tell the pool's drains from those of people. */
+/** The journal stores this reason, so a new leader can distinguish the pool's drains from manual ones. */
 export const drainReason = "its pool no longer needs it";
 
 export function membersOf(
@@ -44,7 +44,7 @@ export function membersOf(
     const isOverdue = time - worker.lostTime >= rules.lostMs && state.brakeUntil <= time;
     const isDue =
       !isForeign && isAway(worker) && ((isScaledIn && worker.state === "gone") || isOverdue);
-    // Only a person gives up the last copy of a blob (B14).
+    // Only a person may give up the last copy of a blob (B14).
     const lastCopies = isDue ? rules.lastCopiesOn(worker) : 0;
     const hasEnded = isDue && lastCopies === 0;
     const isKept = (lastCopies ?? 0) > 0;

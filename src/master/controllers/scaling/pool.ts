@@ -1,5 +1,5 @@
-// One pool, for as long as one command serves it under one leader. It shows the state to the policy, and turns the
-// decision into an answer for the command and requests for the core.
+// One pool, for as long as one `skein autoscale` command serves it under one leader. It passes the state to the scaling
+// policy, and turns the policy's decision into a response for the command and requests for the core.
 
 import { MachinePolicy } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
@@ -34,7 +34,7 @@ export interface PoolPorts {
 export class Pool {
   readonly name: string;
   heartbeat: PoolHeartbeat;
-  /** What the command says that a machine offers, until one has joined and shows it. */
+  /** What one machine offers. The command's claim is used until a machine has joined and reported its real resources. */
   shape: Shape;
   readonly #times: ScalingTimes;
   readonly #lastCopiesOn: PoolPorts["lastCopiesOn"];
@@ -66,7 +66,8 @@ export class Pool {
       const count = this.#lastCopiesOn(worker.number);
       // The warning about a kept machine must not come and go while the leader counts again.
       if (count === undefined && keptAt !== undefined) return 1;
-      // After an outage one holder returns first. The other gets time to follow, unless its copies are replaced.
+      // After an outage, one holder returns before the other. Give the second time to return, unless its copies are being
+      // replaced.
       const isEarly = time - (keptAt ?? this.#since) < lostMs;
       return count === 0 && isEarly && mayHoldData(state, worker) ? undefined : count;
     };
@@ -147,7 +148,10 @@ export class Pool {
     ];
   }
 
-  /** Work that a real machine cannot run would stay in line, and add one machine after another. */
+  /**
+   * Learns the shape from a machine that has joined. Otherwise work that real machines cannot run would stay queued, and
+   * add one machine after another.
+   */
   #learn({ worker }: PoolMember): void {
     if (worker.registeredTime <= (this.#newest?.time ?? this.#since)) return;
     const { id, labels } = worker.info;
@@ -183,7 +187,7 @@ export function keptText(members: readonly PoolMember[]): string[] {
   ];
 }
 
-/** The token may live on in a copy of the machine's disk, so it ends with the machine. */
+/** The token may survive in a copy of the machine's disk, so it is revoked when the machine is removed. */
 function forgetting(state: State, { worker }: PoolMember, actor: Actor): Request[] {
   const name = worker.info.id;
   return [

@@ -1,5 +1,5 @@
-// The pools whose commands this leader hears. It has no timer: everything happens in the heartbeats of those commands,
-// so a pool without a command neither grows nor shrinks. Nothing of it is journaled, except for the drains.
+// The pools whose `skein autoscale` commands send heartbeats to this leader. There is no timer: all work happens in those
+// heartbeats, so a pool without a command neither grows nor shrinks. Only the drains are journaled.
 
 import { Lease } from "../../../autoscaler/lease.ts";
 import type { Actor } from "../../../core/audit.ts";

@@ -19,14 +19,14 @@ export interface ScalerPorts {
   readonly clock: Clock;
   readonly loop: Pick<Loop, "leads" | "halted" | "time" | "peek" | "request">;
   readonly times: ScalingTimes;
-  /** The average number of calls at replicas or in line, and the time of the last one by `clock`. */
+  /** The average number of calls that are running or queued, and the time of the last call by `clock`. */
   loadOf(service: string): {
     readonly calls: number;
     readonly sockets: number;
     readonly lastCallAt: number;
   };
   coresOf(job: number, task: number): number | undefined;
-  /** A gateway may have calls that the leader does not hear of. */
+  /** Whether a gateway may have calls that it has not reported to the leader. */
   hasSilentGateway(): boolean;
 }
 
@@ -59,7 +59,10 @@ export class ReplicaScaler {
     });
   }
 
-  /** A call waits for this service. If it sleeps, it starts now and not at the next poll. */
+  /**
+   * Call this when a call is waiting for the service. A service that is scaled to zero then starts now, and not at the
+   * next poll.
+   */
   wake(name: string): void {
     const { clock, loop } = this.#ports;
     const service = loop.peek(({ services }) => services.get(name));

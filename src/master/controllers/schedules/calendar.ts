@@ -20,7 +20,10 @@ const setBackMaxMs = 3 * 3_600_000;
 
 type Search = (cron: Croner.Cron, wall: number, zone: string) => number;
 
-/** Croner drops a fixed time whose gap ends on the next day, so it gets no zone for those, and finds only local times. */
+/**
+ * Croner skips a fixed time that falls into a daylight saving gap which ends on the next day. So for fixed times it gets
+ * no time zone, and computes only local times.
+ */
 function timeOf(
   timing: CronTiming,
   wall: number,
@@ -67,7 +70,7 @@ function fixedLatest(cron: Croner.Cron, wall: number, zone: string): number {
 
 let loaded: typeof Croner | undefined;
 
-/** A decision cannot wait for an import. */
+/** Loads Croner synchronously, because a decision cannot await an import. */
 export function croner(): typeof Croner {
   return (loaded ??= createRequire(import.meta.url)("croner") as typeof Croner);
 }

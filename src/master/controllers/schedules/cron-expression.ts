@@ -99,7 +99,10 @@ function withoutYear(text: string): string {
   return words.slice(0, 6).join(" ");
 }
 
-/** Quartz and AWS count the days of the week from Sunday, which is 1. The step of a range and the number after # are no days. */
+/**
+ * Quartz and AWS number the days of the week from Sunday, which is 1. The step of a range and the number after # are not
+ * days.
+ */
 function withQuartzNames(field: string): string {
   return field.replace(/(?<=^|[,+-])\d+/g, (day) => nameOfWeekday(Number(day) - 1) ?? day);
 }
@@ -169,7 +172,7 @@ function withBothDays(cron: string): string {
 export interface CronProblem {
   readonly what: string;
   readonly hint: string;
-  /** Whether a new schedule is refused. One that an older version has stored keeps its times. */
+  /** Whether a new schedule is refused. A schedule that an older version has stored keeps its times. */
   readonly refuses: boolean;
 }
 

@@ -1,4 +1,5 @@
-// Converts between instants and the clock of a time zone. A local time is the instant at which UTC shows the same.
+// Converts between instants and the wall clock of a time zone. A local time is represented as the instant at which a UTC
+// clock shows that time.
 
 const dayMs = 86_400_000;
 const formats = new Map<string, Intl.DateTimeFormat>();

@@ -1,5 +1,5 @@
-// Tells the core when a schedule is due. It runs while this master leads, and remembers nothing that the next
-// leader would need: what is due follows from the state and the wall clock.
+// Notifies the core when a schedule is due. It runs while this master leads, and keeps nothing that the next leader would
+// need, because what is due follows from the state and the wall clock.
 //
 // - Timers follow the monotonic clock, which misses a step of the wall clock and may stand still while a laptop
 //   sleeps. So the planner never waits longer than `scheduleLookMs`.

@@ -14,14 +14,14 @@ export interface CallRates {
   readonly p99Ms: number | null;
 }
 
-/** A client that leaves is no failure of the service. */
+/** A client that disconnects does not count as a failure of the service. */
 const failures = callOutcomes.filter((outcome) => outcome !== "ok" && outcome !== "gone");
 
 export function plus(a: CallCounts, b: CallCounts): CallCounts {
   return combined(a, b, (x, y) => x + y);
 }
 
-/** What was counted after `before`. Counters that have fallen were reset, as those of a removed service do. */
+/** Returns the counts since `before`. A counter that has decreased was reset, as happens when a service is removed. */
 export function since(now: CallCounts, before: CallCounts): CallCounts {
   if (endedIn(now) < endedIn(before) || now.busyMs < before.busyMs) return now;
   return combined(now, before, (x, y) => Math.max(0, x - y));

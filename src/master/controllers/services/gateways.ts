@@ -36,7 +36,10 @@ export type HeartbeatOutcome =
 export class Gateways {
   readonly #clock: Clock;
   readonly #journalId: string;
-  /** In the order of their first heartbeats. One that is gone stays, so that a late heartbeat cannot bring it back. */
+  /**
+   * In the order of their first heartbeats. A gateway that is gone keeps its entry, so that a late heartbeat cannot
+   * revive it.
+   */
   readonly #all = new Map<string, Gateway>();
 
   constructor(clock: Clock, journalId: string) {
@@ -64,7 +67,7 @@ export class Gateways {
     gateway.heardAt = heardAt;
     if (heartbeat.n === before.n) return { ok: true, kind: "repeated", gateway };
     Object.assign(gateway, { heartbeat, url });
-    // A gateway may also go back, because it takes a `rewound` table however late that arrives.
+    // A gateway's index may also decrease, because it accepts a `rewound` table however late that table arrives.
     const isOurs = heartbeat.have === gateway.sent || heartbeat.have === gateway.confirmed;
     gateway.confirmed = isOurs && heartbeat.journalId === this.#journalId ? heartbeat.have : 0;
     return { ok: true, kind: "new", gateway, before };
@@ -79,7 +82,7 @@ export class Gateways {
     return this.#all.size < limits.gatewaysMax;
   }
 
-  /** Returns the gateways that were forgotten without having said goodbye. */
+  /** Returns the gateways that were forgotten without having shut down cleanly. */
   forgetSilent(): Gateway[] {
     const forgotten: Gateway[] = [];
     for (const [key, gateway] of this.#all) {
@@ -90,12 +93,12 @@ export class Gateways {
     return forgotten;
   }
 
-  /** All that may have calls. */
+  /** All gateways that may have calls. */
   known(): Gateway[] {
     return [...this.#all.values()].filter(({ heartbeat }) => heartbeat.state !== "gone");
   }
 
-  /** Those whose heartbeats still come. */
+  /** The gateways that are still sending heartbeats. */
   live(): Gateway[] {
     return this.known().filter((one) => this.#silentMs(one) < limits.gatewaySilentMs);
   }

@@ -14,7 +14,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { preparingReasons } from "../../workers/why-preparing.ts";
 import { toolReasons } from "../../workers/why-tools.ts";
 
-/** Something that keeps calls from a service, and the step that removes it. */
+/** Something that prevents calls from reaching a service, and the action that removes it. */
 export interface Obstacle {
   readonly text: string;
   readonly step: ServiceWhyView["change"][number];
@@ -56,7 +56,7 @@ export function missingGateway({ services }: Pick<Master, "services">): Obstacle
   };
 }
 
-/** Looks at the version whose settings the next deploy keeps. */
+/** Reports the secrets that can no longer be unsealed, in the version whose settings the next deploy inherits. */
 export function lostSecrets(
   { token }: Pick<Master, "token">,
   state: State,

@@ -13,7 +13,7 @@ export interface ServicesPorts {
   headTerm(done: (term: number | Error) => void): void;
   /** The value of `Skein-Key`. */
   readonly key: string;
-  /** What a gateway shows at the port of a worker. */
+  /** Creates the grant that a gateway presents at a worker's port. */
   grant(worker: Pick<WorkerInfo, "id" | "incarnation">, gateway: string): string;
   /** Called for each heartbeat that shows a call of this service waiting for a replica. */
   onWaiting?(service: string): void;

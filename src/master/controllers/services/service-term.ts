@@ -1,9 +1,9 @@
-// One term's work for services: it answers the heartbeats of gateways with the table, and tells the core when a
-// leaving replica has no calls left (G2).
+// One term's work for services. It responds to the heartbeats of gateways with the routing table, and notifies the core
+// when a leaving replica has no calls left (G2).
 //
-// - A gateway learns of a replica only from a leader. One that became ready in this term is therefore known
-//   only to gateways that this leader knows. For an older one, the leader must first have listened for as
-//   long as it takes to forget a gateway.
+// - A gateway learns of a replica only from a leader. So a replica that became ready in this term is known only to
+//   gateways that this leader knows. For an older replica, the leader must first have received heartbeats for as long as
+//   it takes to forget a gateway.
 // - A table with a lower index replaces a gateway's own only after the journal has confirmed this leader. A
 //   leader that was deposed without noticing also has a lower index.
 
@@ -113,7 +113,7 @@ export class ServiceTerm {
     if (gateway.heartbeat.state === "gone") return done(noNews);
     if (gateway.confirmed < this.#table.index) return this.#sendTable(gateway, done);
     if (waitMs === 0) return done(noNews);
-    // A gateway whose heartbeat were held for longer would look silent.
+    // If a heartbeat were held for longer, its gateway would appear silent.
     const holdMs = Math.min(waitMs, limits.gatewayBeatMs);
     const cancel = this.#ports.clock.after(holdMs, () => this.#release(gateway)?.(noNews));
     this.#polls.set(gateway, { done, cancel });
@@ -190,7 +190,10 @@ export class ServiceTerm {
     return serving.every(({ confirmed }) => confirmed >= index);
   }
 
-  /** What the gateways say about a replica. One that is silent, or not yet known, may have a call there. */
+  /**
+   * What the gateways report about a replica. A gateway that is silent, or not yet known, may have a call at that
+   * replica.
+   */
   workAt(replica: string): { readonly hasCalls: boolean; readonly isProgressing: boolean } {
     const hasCalls = this.#gateways.known().some(({ heartbeat }) => heartbeat.calls[replica]);
     return {

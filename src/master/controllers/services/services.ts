@@ -1,5 +1,5 @@
-// A master's part in services. Calls never pass through it: while it leads, it tells gateways where the
-// replicas are, and hears from them what the calls do. A standby knows only what the journal says.
+// A master's part in services. Calls never pass through a master. The leader sends gateways the locations of the
+// replicas, and receives their call statistics. A standby knows only what the journal records.
 
 import type { State } from "../../../core/state.ts";
 import type { ServicesPorts } from "./service-ports.ts";

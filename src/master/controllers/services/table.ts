@@ -1,5 +1,5 @@
-// The table that tells gateways where calls go (G1). The leader keeps one row for each service, and builds a
-// row again only when a durable batch has changed the service or one of the workers that the row names.
+// The routing table for gateways (G1). The leader keeps one row per service, and rebuilds a row only when a durable batch
+// has changed the service or one of the workers that the row names.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { ReplicaRecord, Service } from "../../../core/services/service.ts";
@@ -41,7 +41,10 @@ interface RoutedReplica {
 export class ServiceTable {
   readonly journalId: string;
   readonly #rows = new Map<string, Row>();
-  /** The batch of the last change. A term's first table has that of the election, so it beats all before it. */
+  /**
+   * The batch index of the last change. A term's first table has the index of the election, so it supersedes all earlier
+   * tables.
+   */
   index: number;
 
   /** The state must be durable, here and in `update`. */
@@ -86,12 +89,13 @@ export class ServiceTable {
     return [...this.#rows.values()].flatMap(({ leaving }) => leaving);
   }
 
-  /** The table as one gateway gets it. Only the grants differ from that of another. */
+  /** The table as one gateway receives it. The tables of different gateways differ only in their grants. */
   for(gateway: string, ports: Pick<ServicesPorts, "key" | "grant">): Table {
     const rows = [...this.#rows.values()];
     const workers = new Map<string, RoutedReplica>();
     for (const one of rows.flatMap(({ listed }) => listed)) {
-      // A last resort may be of an earlier process of the worker, whose port and pin are out of date.
+      // A silent replica is listed as a last resort, and may belong to an earlier process of the worker, whose port and
+      // pin are outdated.
       if (!workers.has(one.worker.id) || one.replica.state !== "silent") {
         workers.set(one.worker.id, one);
       }

@@ -8,7 +8,7 @@ import { endedIn, noCalls, plus, ratesOf, since, type CallCounts } from "./call-
 import type { Gateway, Gateways } from "./gateways.ts";
 
 export interface Load {
-  /** The average number of calls at replicas or in line, over the latest heartbeats of all live gateways. */
+  /** The average number of calls that are running or queued, over the latest heartbeats of all live gateways. */
   readonly calls: number;
   readonly waiting: number;
   readonly sockets: number;
@@ -59,7 +59,10 @@ export class Traffic {
     }
   }
 
-  /** Counts a gateway's newest heartbeat. The first only sets the base: an earlier leader has counted that much. */
+  /**
+   * Counts a gateway's newest heartbeat. Its first heartbeat only sets the baseline, because an earlier leader has
+   * counted those calls.
+   */
   count(gateway: Gateway, before: Heartbeat | undefined): void {
     const { heartbeat } = gateway;
     for (const [name, load] of Object.entries(heartbeat.services)) {
@@ -77,7 +80,7 @@ export class Traffic {
 
   #average(gateway: Gateway): void {
     const { heartbeat, heardAt } = gateway;
-    // A heartbeat may have been on its way for long, so the gateway's own clock is the better one.
+    // A heartbeat may have been delayed in transit, so the gateway's own clock is more accurate.
     const at = heartbeat.uptimeMs ?? heardAt;
     const from = this.#averages.get(gateway)?.until;
     if (from && at - from.at < averageMsMin) return;

@@ -26,7 +26,7 @@ export class BlobCollector {
     this.#locations = locations;
   }
 
-  /** Answers a worker that needs room. */
+  /** Responds to a worker that is low on space, by deciding which of the offered copies it may delete. */
   spare(holder: Holder, hashes: readonly string[], bytes: number): void {
     const { holders, membership } = this.#locations;
     this.#whenDurable(() => {

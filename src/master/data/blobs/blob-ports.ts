@@ -49,7 +49,7 @@ export interface StoreCopies {
   takesAsLastResort?(size: number): boolean;
   /** Stores a blob from any copy. Without an error, the durable state lists it. */
   take(hash: string, size: number, done: (error: Error | undefined) => void): void;
-  /** Reads the whole object. The store strikes it out if it is damaged. */
+  /** Reads the entire object. If it is damaged, the store removes it from its list. */
   verify(hash: string, done: (isIntact: boolean) => void): void;
 }
 

@@ -21,7 +21,7 @@ import { BlobUploader } from "./blob-uploader.ts";
 
 /** The period of the checks while blobs or workers are changing. */
 const tickMs = 250;
-/** A blob that appears by itself stays this long, because a master may be about to call it an upload. */
+/** An unexpected blob is kept for this long, because a master may be about to register it as an upload. */
 const unexplainedMs = 60_000;
 
 export class BlobTerm {
@@ -121,7 +121,7 @@ export class BlobTerm {
     this.scan.workersChanged();
     if (membership.isReady) this.#onReady();
     if (this.#isReviewDue) return;
-    // After an election, hundreds of workers change in one moment.
+    // After an election, hundreds of workers change at the same time, so their changes share one review.
     this.#isReviewDue = true;
     this.locations.after(1, () => {
       this.#isReviewDue = false;

@@ -1,4 +1,4 @@
-// Tells workers where to fetch a blob or a bundle, like a BitTorrent tracker. Workers that fetch the same one are
+// Directs workers to the sources of a blob or a bundle, like a BitTorrent tracker. Workers that fetch the same blob are
 // introduced to each other, so that they exchange its chunks and the source sends only about one copy.
 
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
@@ -11,7 +11,7 @@ interface Downloader {
   readonly firstAt: number;
   readonly askedAt: number;
   readonly isSlice: boolean;
-  /** It first asked a while ago, so its peers have not been enough. */
+  /** The worker first asked a while ago, so the peers that it got have not been sufficient. */
   readonly isRepeat: boolean;
   /** How many workers had the blob, or parts of it, at the last answer. */
   known: number;
@@ -22,9 +22,9 @@ interface Downloader {
 const forgottenMs = 12_000;
 /** A worker also asks several times in a row: for the size, and for each slice. */
 const repeatMs = 3_000;
-/** News for earlier seekers waits this long, because seekers come in bursts. */
+/** Updates for earlier seekers are delayed by this long, because seekers arrive in bursts. */
 const burstMs = 20;
-/** Complete copies get this many places among the peers, and more if there are few other seekers. */
+/** A list of peers reserves this many entries for complete copies, and more if there are few other seekers. */
 const completeMin = 3;
 /** This many workers load a new bundle from the master. The others get it from them. */
 const masterReaders = 3;
@@ -33,7 +33,7 @@ export class BlobTracker {
   readonly #locations: LocationIndex;
   readonly #swarms = new Map<string, Map<Holder, Downloader>>();
   readonly #changed = new Set<string>();
-  /** Since when nobody could send each blob that somebody has asked for. */
+  /** For each requested blob, the time since which no source has been able to send it. */
   readonly #awaySince = new Map<string, number>();
 
   constructor(locations: LocationIndex) {
@@ -94,7 +94,7 @@ export class BlobTracker {
     this.#changed.add(hash);
   }
 
-  /** A seeker with a full list is told again only when the swarm has doubled. */
+  /** A seeker with a full list of peers gets an update only when the swarm has doubled. */
   #notify(): void {
     for (const hash of this.#changed) {
       const offers = this.#offersOf(hash);

@@ -6,10 +6,10 @@
 import { exponentialMs } from "../../../lib/backoff.ts";
 import type { LocationIndex } from "./location-index.ts";
 
-/** The backlog leaves most turns free for new results. */
+/** The backlog has lower concurrency, which leaves most of the capacity for new results. */
 const atOnce = { awaited: 16, backlog: 4 };
 const restMs = { first: 250, most: 10_000 };
-/** A large blob may fail at its last byte, so it rests longer. */
+/** A large blob may fail at its last byte, so its backoff is longer. */
 const restBytesPerMs = 100_000;
 const forgottenMs = 60_000;
 const trustedMs = 24 * 3_600_000;
@@ -33,7 +33,7 @@ export class BlobUploader {
     this.#onEnd = onEnd;
   }
 
-  /** Somebody waits for the blob. Returns its failure, while it rests after one. */
+  /** Call this when a caller is waiting for the blob. Returns the last failure while the blob is in its backoff. */
   demand(hash: string): Failure | undefined {
     this.#queues.awaited.add(hash);
     this.#begin();
@@ -107,7 +107,7 @@ export class BlobUploader {
         const maxMs = restMs.most + size / restBytesPerMs;
         const ms = exponentialMs(times - 1, { firstMs: restMs.first, maxMs });
         this.#failures.set(hash, { error, times, until: clock.now() + ms });
-        // The turn rests too, or a long backlog would hammer a store that refuses at once.
+        // Pause this upload loop too. Otherwise a long backlog would hammer a store that refuses immediately.
         locations.after(Math.min(ms, restMs.most), next);
       } else {
         this.#failures.delete(hash);

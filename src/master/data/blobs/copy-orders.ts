@@ -16,7 +16,7 @@ export interface CopyRequest {
 
 interface Order {
   readonly to: CopyHolder;
-  /** Only a repair names its source, because only repairs are rationed. */
+  /** Only a repair names its source, because only repairs are throttled. */
   readonly from: CopyHolder | undefined;
   readonly size: number;
   bytes: number;

@@ -2,7 +2,7 @@
 
 export interface FailureDomain {
   readonly host: string;
-  /** All workers without a zone together form one. */
+  /** All workers without a zone count as one zone. */
   readonly zone?: string | undefined;
   /** A master adds a machine but never a zone. Otherwise it would get every blob of a cluster with one zone. */
   readonly isMaster?: boolean;
@@ -20,7 +20,7 @@ export const spread = {
   zones: 5,
 } as const;
 
-/** The store counts as copies in two zones. So no further copy helps, and every other one is a cache (O16). */
+/** The store counts as copies in two zones. So no further copy helps, and any other copy is only a cache (O16). */
 export const storeDomains: readonly FailureDomain[] = ["the store", "the store's replica"].map(
   (host) => ({
     host,
@@ -42,7 +42,7 @@ export function spreadOf(domains: readonly FailureDomain[]): number {
 /** The number of copies that a blob needs: 1 for scratch data, and 0 if nothing needs it. */
 export type ReplicationFactor = 0 | 1 | 2;
 
-/** The level from which on a further copy is of no use. */
+/** The level of spread at which further copies stop helping. */
 export function aimOf(wanted: ReplicationFactor): number {
   return wanted === 2 ? spread.zones : wanted;
 }

@@ -1,7 +1,7 @@
 // One registration of a worker, as a location for blobs.
 //
-// Each registration starts an empty list. The worker's previous holder stands in for it until that list is
-// complete, and is then void. So no reconnect and no loss has to walk through a worker's blobs.
+// Each registration starts with an empty list of blobs. The worker's previous holder remains in use until the new list is
+// complete, and is then discarded. So neither a reconnect nor a lost worker requires iterating over a worker's blobs.
 
 import type {
   BlobOrder,
@@ -67,7 +67,7 @@ export class Holder {
   /** What must be copied before it may leave. */
   owed = { blobs: 0, bytes: 0 };
   isRelieved = false;
-  /** The leader agreed to none of its last `spare`. */
+  /** The leader allowed none of the deletions in the worker's last `spare` message. */
   isLowOnSpace = false;
 
   #frees = 0;
@@ -116,7 +116,7 @@ export class Holder {
     return n;
   }
 
-  /** Whether the worker spoke of this blob before it had carried out a `free` for it. */
+  /** Whether the worker reported this blob before it had executed a pending `free` for it. */
   isStale(hash: string, seen: number): boolean {
     return seen < (this.#freeing.get(hash) ?? 0);
   }

@@ -1,4 +1,5 @@
-// Which worker has which blob. Only the leader knows this, and workers tell each new leader again (B4).
+// The table of which worker has which blob. Only the leader has it, and workers resend their lists to each new leader
+// (B4).
 //
 // A Map copies all of its entries when it grows, which would stall the loop with a million blobs. So the
 // table is split by the first two digits of the hash. Most blobs have two copies, which need no array.
@@ -26,7 +27,7 @@ export class Holders {
     return this.#rowOf(hash)?.size;
   }
 
-  /** The holders that have listed the blob, whatever their standing. */
+  /** The holders that have listed the blob, whatever their status. */
   of(hash: string): Holder[] {
     const row = this.#rowOf(hash);
     return row ? holdersOf(row) : [];
@@ -37,7 +38,7 @@ export class Holders {
     const row = this.#rowOf(hash) ?? this.#create(hash, size);
     const holders = holdersOf(row);
     if (holders.includes(holder)) return true;
-    // A hash has one size, so the shorter of two files is taken for damaged.
+    // A hash has only one size, so the shorter of two files is assumed to be damaged.
     if (size < row.size && holders.length > 0) return false;
     if (size !== row.size) return this.#replace(holder, hash, size);
     setHolders(row, [...holders, holder]);
@@ -46,7 +47,7 @@ export class Holders {
     return true;
   }
 
-  /** The earlier copies were cut short. */
+  /** Replaces any earlier copies, which must have been truncated. */
   #replace(holder: Holder, hash: string, size: number): boolean {
     const keptUntil = this.#rowOf(hash)?.keptUntil ?? 0;
     for (const holder of this.of(hash)) this.remove(holder, hash);
@@ -73,7 +74,7 @@ export class Holders {
 
   keepUntil(hash: string, at: number): void {
     const row = this.#rowOf(hash);
-    // Whole seconds fit into the row itself, while a fraction would be an object of its own.
+    // V8 stores an integer inline in the row, whereas a fraction would be a separate heap object.
     if (row) row.keptUntil = Math.max(row.keptUntil, Math.ceil(at / 1_000));
   }
 

@@ -26,7 +26,9 @@ export class LocationIndex {
   readonly #claims = new Map<string, Map<Holder, ReplicationFactor>>();
   /** The blobs on their way into the store. The state may list one already, in a batch that is not durable. */
   readonly uploading = new Set<string>();
-  /** Until when each upload stays, oldest first. With a store, it may have no holder that remembers this. */
+  /**
+   * The expiry time of each upload, oldest first. With a store, an upload may have no holder whose row would record this.
+   */
   readonly #uploads = new Map<string, number>();
   #isOver = false;
 

@@ -1,4 +1,4 @@
-// Asks a port of a worker who listens there. port-probe.ts decides which addresses may be asked.
+// Asks a worker's port for the identity of its listener. port-probe.ts decides which addresses may be asked.
 
 import { requestOnce } from "../../../lib/http/pool.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";

@@ -1,8 +1,8 @@
 // Replaces the copies of lost and draining workers and of replaced masters, a few at a time (B8, B11). scan.ts
 // finds the blobs.
 //
-// Each source has its own queue, so that a busy source does not hold up the others. A blob is judged again
-// when its turn comes, so an entry in a queue can do no harm.
+// Each source has its own queue, so that a busy source does not delay the others. A blob is evaluated again when it is
+// dequeued, so a stale entry is harmless.
 
 import { limits } from "../../../protocol/limits.ts";
 import type { CopyOrders, CopyHolder, CopyRequest } from "./copy-orders.ts";

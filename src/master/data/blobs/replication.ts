@@ -1,4 +1,4 @@
-// Gets new results and uploads their second copy or their object in the store, and says when they have it (B2, B3).
+// Replicates new results and uploads to a second location or to the store, and reports when they are secured (B2, B3).
 
 import { packHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -21,7 +21,7 @@ interface Wait {
   /** The workers that wait, each with the number of its newest `made`. */
   readonly makers: Map<Holder, number>;
   readonly uploads: UploadDone[];
-  /** When somebody could last send the blob. */
+  /** The last time at which any source could send the blob. */
   seenAt: number;
   /** When all locations that could help had failed for the first time. */
   failingSince?: number;
@@ -34,7 +34,7 @@ interface Wait {
  * itself. A worker may need 2 s to dial again, but a dead one must not hold up results until it is lost.
  */
 const listsMs = 5_000;
-/** After this many failures of the store, an uploader is told why. A result keeps waiting. */
+/** After this many failures of the store, an uploader gets the error. A result keeps waiting. */
 const uploadTries = 3;
 
 export class Replication {
@@ -96,7 +96,7 @@ export class Replication {
     return this.#waits.size === 0;
   }
 
-  /** Looks at the blobs for which no copy is under way. */
+  /** Checks the blobs for which no copy is in progress. */
   checkIdle(): void {
     for (const hash of this.#waits.keys()) if (!this.#orders.has(hash)) this.check(hash);
   }

@@ -1,5 +1,5 @@
-// Walks through all blobs, in slices that keep the loop responsive. The walk finds what must be copied or
-// deleted, tells draining workers when they may leave, and counts for `skein status` and last-copies.ts.
+// Walks through all blobs, in slices that keep the loop responsive. The walk finds what must be copied or deleted,
+// notifies draining workers when they may leave, and collects counts for `skein status` and last-copies.ts.
 
 import type { CopyOrders, CopyRequest } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf } from "./copy-plan.ts";
@@ -18,7 +18,7 @@ export interface BlobCounts {
   single: number;
   /** Blobs that nobody can send now. It is 0 until all workers have sent their lists. */
   missing: number;
-  /** Blobs that need two copies, and that the loss of one more machine would take. */
+  /** Blobs that need two copies, and that would be lost with one more machine. */
   exposed: number;
   /** Blobs that only machines hold, without scratch data. It is 0 without a store. */
   unstored: number;
@@ -61,16 +61,16 @@ export interface ScanParts {
   readonly freeing: BlobCollector;
   readonly lastCopies: LastCopies;
   readonly storing: BlobUploader;
-  /** Called when a walk becomes due sooner than at rest. */
+  /** Called when a walk becomes due sooner than the idle interval. */
   readonly onNews: () => void;
 }
 
 /** A slice takes a few milliseconds. */
 const sliceHashes = 1_000;
 const examplesMax = 100;
-/** The rest between two walks grows with their length, so that they take a few percent of the time. */
+/** The pause between two walks grows with their length, so that they take a few percent of the time. */
 const restMsPerHash = { workers: 0.005, blobs: 0.1, none: 0.1 };
-/** Without any news, a walk only finds uploads whose hour is over, and copies to try again. */
+/** If nothing has changed, a walk only finds expired uploads, and copies to retry. */
 const idleRestMs = 5_000;
 
 export class Scan {
@@ -112,7 +112,7 @@ export class Scan {
     this.#parts.onNews();
   }
 
-  /** The next walk begins after a much shorter rest. */
+  /** Shortens the pause before the next walk considerably. */
   workersChanged(): void {
     this.#news = "workers";
     this.#isCurrent = false;
@@ -243,7 +243,7 @@ export class Scan {
     if (this.#isCurrent) this.#parts.lastCopies.counted(lacks);
     for (const [holder, left] of owed) {
       holder.owed = left;
-      // Its grace period may be shorter than the rest between two idle walks.
+      // The worker's grace period may be shorter than the pause between two idle walks.
       if (holder.leaving && left.blobs > 0) this.blobsChanged();
       const isFree = holder.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);
       if (!isFree || holder.isRelieved || holder.standing !== "draining") continue;

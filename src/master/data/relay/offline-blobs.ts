@@ -73,7 +73,7 @@ export class OfflineBlobs {
     this.#damaged.add(path);
   }
 
-  /** Gives this master a copy that takes no room. */
+  /** Gives this master a copy as a hard link, which takes no space. */
   async link(hash: string): Promise<boolean> {
     const found = await this.find(hash);
     return found !== undefined && this.#options.payloads.link(hash, found);
@@ -146,7 +146,7 @@ export class OfflineBlobs {
     if (unused.length > 0) await this.#remove(folder, unused);
   }
 
-  /** The journal knows it better than a leader that has just started. */
+  /** How long the worker has been stopped. The journal knows this better than a leader that has just started. */
   #stoppedMs({ dir, since }: Folder): number {
     const { loop, clock, retentionClock } = this.#options;
     const worker = loop.peek((state) =>

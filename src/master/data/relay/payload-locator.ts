@@ -159,7 +159,7 @@ export class PayloadLocator {
           : openFromPeer(address, `/v1/payloads/${hash}`, get);
       },
     };
-    // A standby asks the leader first, because only the leader can strike out a damaged object.
+    // A standby asks the leader first, because only the leader can remove a damaged object from the store's list.
     const stored: Source = {
       id: "the store",
       open: async (range, signal) => this.#parts.store()?.read(hash, { range, signal }),

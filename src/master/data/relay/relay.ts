@@ -122,7 +122,7 @@ export class Relay {
     while (!signal.aborted) {
       if (this.#wake.signal.aborted) this.#wake = new AbortController();
       try {
-        // This runs at rest, where an asynchronous call would wake two threads.
+        // This also runs on an idle master, where an asynchronous call would wake two threads.
         const { blocks, bavail, bsize } = statfsSync(this.#options.dir);
         this.#roomBytes = bavail * bsize - Math.min(blocks * bsize * reserveShare, reserveBytesMax);
         this.#askOtherMasters();

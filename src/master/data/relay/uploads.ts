@@ -175,7 +175,7 @@ export class Uploads {
     const message = `A blob of ${sizeText(size)} would exist only on temporary disks`;
     const remedy =
       "Set SKEIN_STORE to a bucket on the masters, or add a worker with a durable disk.";
-    // A worker passes on only the message.
+    // A worker forwards only the message, and drops the hint.
     return this.#parts.blobs.hasTemporaryMasters
       ? new SkeinError(
           "too_large",

@@ -7,7 +7,7 @@ import type { StoredBatch } from "../../../journal/journal.ts";
 import { exponentialMs } from "../../../lib/backoff.ts";
 import type { LoopPorts } from "./loop-ports.ts";
 
-/** The result of an append. One event other than `unknown` ends it, unless the loop lets go first. */
+/** The result of an append. Exactly one event other than `unknown` ends the append, unless the loop abandons it first. */
 export interface AppendEvents {
   durable(): void;
   /** The batch was not stored and never will be. */

@@ -1,5 +1,5 @@
-// Judges from the outcomes of a master's own calls whether it can use its journal (J13). It knows no engine and no
-// list of causes, so a call that hangs counts like one that fails.
+// Decides from the outcomes of a master's own calls whether it can use its journal (J13). It is independent of the engine
+// and has no list of causes, so a call that hangs counts like a call that fails.
 //
 // - A read that succeeds proves nothing about appends. Only a batch at the awaited index ends their outage.
 // - A new batch ends any outage, because the journal has committed it and this master has learned of it.
@@ -29,7 +29,10 @@ interface UnknownCommit {
   readonly why: string;
 }
 
-/** One outage leaves one batch in doubt, however often it is retried. This many batches are a pattern. */
+/**
+ * One outage leaves only one batch with an unknown outcome, however often it is retried. This many such batches indicate
+ * a recurring fault.
+ */
 const unknownCommitsMin = 3;
 /** An unknown outcome is forgotten at the first clean commit after this time. */
 const unknownCommitMs = 30_000;

@@ -240,7 +240,10 @@ export class Loop {
     this.#turns.soon();
   }
 
-  /** Refuses the requests that wait for an election, and all later ones. This master will not see its result. */
+  /**
+   * Refuses the requests that wait for an election, and all later ones, because this master will not see the election's
+   * result.
+   */
   stopHolding(): void {
     this.#holdsRequests = false;
     if (!this.leads) for (const { done } of this.#inbox.drain()) done(stopped());
@@ -262,7 +265,7 @@ export class Loop {
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
     for (const resume of held) resume();
-    // The archive may have a gap now, so leadership.ts decides again whether to stand.
+    // The archive may have a gap now, so leadership.ts decides again whether to stand for election.
     this.#candidacy.withdraw();
     this.#turns.soon();
   }

@@ -1,4 +1,4 @@
-// Promises over the loop's callbacks: `propose` has a request decided, and `readState` reads the state.
+// Promise wrappers for the loop's callbacks: `propose` submits a request for a decision, and `readState` reads the state.
 
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Answer, Refusal } from "../../../core/refusal.ts";

@@ -1,8 +1,8 @@
 // Decides whether the leader may sleep after a batch, instead of taking another turn that would find nothing to do.
 //
-// Many decisions rely on the turn after their batch, such as those that work in slices. So this lists what is known
-// not to, and any other batch gets that turn. It also lists the requests that may be answered before their batch is
-// performed.
+// Many decisions rely on another turn after their batch, such as those that work in slices. So this file lists the
+// entries that are known not to need one, and any other batch is followed by a turn. It also lists the requests that may
+// be answered before their batch is performed.
 
 import type { Entry } from "../../../core/entry.ts";
 import type { Request } from "../../../core/machine.ts";
@@ -22,7 +22,7 @@ const routineKinds: ReadonlySet<Entry["kind"]> = new Set([
   "renewed",
 ]);
 
-/** This is far below the size of any slice. A larger batch pays for the next turn anyway. */
+/** This is far below the size of any slice. After a larger batch, the cost of another turn is negligible. */
 const entriesMax = 32;
 
 export function isRoutine(turn: Turn): boolean {

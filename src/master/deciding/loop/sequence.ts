@@ -1,4 +1,4 @@
-// Lets requests share a batch although none of them may overtake an earlier one that will be resent (I14).
+// Lets requests share a batch while ensuring that none of them overtakes an earlier request that will be resent (I14).
 //
 // Their sender cannot ensure that, because it learns of a refusal only when the rest of the batch has been decided too.
 

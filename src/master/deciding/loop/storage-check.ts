@@ -1,8 +1,9 @@
-// Reads the storage's identity before and after an election, so that no master leads on a copy unawares (X35).
+// Reads the storage's identity before and after an election, so that no master unknowingly leads on a copy of the journal
+// (X35).
 //
-// - The first read goes into the election, which opens a commit loss if it differs from the recorded identity.
+// - The first read is recorded in the election, which reports lost commits if the identity differs from the recorded one.
 // - The second read is needed because an election that is resent may land on a replica that was promoted meanwhile.
-//   Its winner then does not lead. The journal falls silent, and the next election opens the loss.
+//   Its winner then does not lead. No batches are appended, and the next election reports the lost commits.
 // - A standby cannot vouch for a promoted replica, because the leader may have acknowledged batches that neither has.
 //   So it gives that leader time to reconnect and vouch (health/alerts/storage-watch.ts).
 
@@ -17,9 +18,12 @@ export const vouchMs = 12_000;
 export class StorageCheck {
   readonly #ports: Pick<LoopPorts, "clock" | "log" | "identify">;
   readonly #state: () => State;
-  /** The last batch that this process followed live. After a start on a restored copy, no leader is worth waiting for. */
+  /**
+   * The last batch that this process followed live. It is 0 after a start on a restored copy, where there is no leader to
+   * wait for.
+   */
   #followed = 0;
-  /** When another storage was first found after that batch. */
+  /** When a different storage identity was first seen after that batch. */
   #changedAt: number | undefined;
   #isConfirming = false;
   #failure = "";

@@ -24,7 +24,7 @@ export interface TailPorts {
   readonly loop: Loop;
   /** Batches after an index, as many as fit one read; none at the head. */
   readAfter(index: number, done: (batches: readonly StoredBatch[] | Error) => void): void;
-  /** The highest head that any read has found, if the engine's reads tell it. */
+  /** The highest head that any read has found, if the engine's reads report it. */
   highestHead?(): number | undefined;
   /** Index of the journal's head. */
   head(done: (index: number | Error) => void): void;
@@ -38,7 +38,7 @@ export interface TailPorts {
 const tailMs = 200;
 /** How late a renewal may be before a poll looks for it. */
 const jitterMs = 100;
-/** Appends tell a leader that it was deposed, but only a read tells it that reads are failing. */
+/** A leader learns from its appends that it was deposed, but only a read shows that reads are failing. */
 const headMsMax = 10_000;
 
 export class JournalTail {

@@ -1,11 +1,12 @@
-// Decides how far a leader believes that the wall clock has run ahead of cluster time (T1). The clock may have
-// gained because the cluster was off or the machine slept, or because it is wrong for a moment. Only a true gain
-// lasts. Deletions wait for a day (lib/conservative-clock.ts), but a reminder must not be that late.
+// Decides how far a leader trusts a wall clock that has run ahead of cluster time (T1). The clock may be ahead because
+// the cluster was off or the machine slept, or because it is briefly wrong. Only a real gain persists, so a gain is
+// trusted once the clock has been steady. Deletions wait a day for that (lib/conservative-clock.ts), but a delayed job
+// must not be that late.
 
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 
-/** Some time has passed before every start, so a short outage is believed after a quarter of its length. */
+/** Some time has passed before every start, so the gain of a short outage is trusted after a quarter of its length. */
 const gainPerMsRun = 4;
 
 export class WallWatch {
@@ -22,7 +23,7 @@ export class WallWatch {
     this.#offset = clock.wall() - this.#steadySince;
   }
 
-  /** Takes the clock's reading for this turn, and returns the largest gain that is believed. */
+  /** Takes the clock's reading for this turn, and returns the largest gain that is trusted. */
   gainMax(wall: number): number {
     const now = this.#clock.now();
     if (Math.abs(wall - now - this.#offset) > limits.clockSkewMs) {

@@ -9,7 +9,7 @@
 //   original's, but never the reverse, so a copy cannot keep the original from starting. It must also have the
 //   name that this database has, because a copy that was taken over is a separate cluster (M13).
 // - If another process shares the journal and has this master's id, this one refuses to start.
-// - Masters that were given up for lost may only have been cut off. Their addresses are asked again and again.
+// - Masters that were declared lost may only have been partitioned. Their addresses are polled continually.
 
 import { containsPosition } from "../../../core/masters/elections.ts";
 import type { State } from "../../../core/state.ts";
@@ -74,7 +74,7 @@ async function checkNotBehindOriginal(
   }
 }
 
-/** Halts this master if a former one turns out to work on (M3). Resolves when the signal is aborted. */
+/** Halts this master if a former master turns out to be still running (M3). Resolves when the signal is aborted. */
 export async function watchFormerMasters(
   former: readonly string[],
   options: DuplicateCheckOptions,
@@ -111,7 +111,10 @@ async function checkAt(addresses: readonly string[], options: DuplicateCheckOpti
   return running;
 }
 
-/** Stands in for a failed request. The status names no incarnation, so assume the one that led that term here. */
+/**
+ * The fallback if the request for the position fails. The status has no incarnation, so this assumes the one that led
+ * that term in this journal.
+ */
 function positionInStatus({ journal, master }: Answering, loop: DuplicateCheckOptions["loop"]) {
   const { term } = master;
   const here = loop.peek(({ elections }) => elections.find((election) => election.term === term));

@@ -1,4 +1,4 @@
-// Writes the alert of a commit loss, whether a witness reports it (X30) or an election finds another storage (X35).
+// Builds the alert for lost commits, whether a witness reports them (X30) or an election finds a different storage (X35).
 
 import type { Entry } from "../../../core/entry.ts";
 import { changedParts, storageEntries } from "../../../core/masters/storage.ts";
@@ -11,7 +11,10 @@ import { lostCommitsHint } from "../../../display/lost-commits-text.ts";
 
 const copied = "the data directory was copied, restored or moved to another disk";
 
-/** By the part that has changed. One event can change several, so the first that applies names it. */
+/**
+ * The cause, by the part of the storage's identity that has changed. One event can change several parts, so the first
+ * match is used.
+ */
 const causes: Readonly<Record<string, string>> = {
   system: "the database was restored, migrated or upgraded into another PostgreSQL server",
   database: "the database was replaced with a copy or restored from a dump",
@@ -38,8 +41,8 @@ export function alertOfLostCommits(
 }
 
 /**
- * The entries that end the batch of the next election. The loss shares that batch with the new identity, so no crash
- * can separate them, and it precedes every decision of the term.
+ * The entries that end the batch of the next election. The record of lost commits shares that batch with the new
+ * identity, so no crash can separate them, and it precedes every decision of the term.
  */
 export function entriesOfStorage(
   state: Pick<State, "storage" | "featureLevel" | "index" | "wall">,

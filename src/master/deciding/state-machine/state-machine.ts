@@ -163,7 +163,7 @@ export class StateMachine {
       ...(process === undefined ? {} : { process }),
     };
     const entry = { kind: "elected", v: 1, term, ...who, digest: this.digest() } as const;
-    // A lone master hears no hello that would raise the level. In this batch the raise costs no append.
+    // A lone master receives no hello that would raise the feature level. Raising it in this batch costs no extra append.
     const raise = levelRaise(this.#state, identity);
     const raised = { ...this.#state, featureLevel: raise[0]?.level ?? this.#state.featureLevel };
     const entries = [entry, ...raise, ...entriesOfStorage(raised, storage, wall)];

@@ -66,7 +66,7 @@ export function namedTaskAlert(state: State, failing: FailingTask): Alert {
   const text = `${failingTaskText(task, facts)} ${recentJobsText(failing)}`;
   const hint = `skein why ${shortId(lastJob)}`;
   const link = `/jobs?filter=${encodeURIComponent(failures)}`;
-  // One of several workers may be to blame, and that takes `alertAfterMs` to find out.
+  // One of several workers may be at fault, and it takes `alertAfterMs` to find that out.
   const pendingMs = workers.length > 1 ? pastLimits.alertGraceMs : pastLimits.alertAfterMs;
   return raise("TaskFailing", text, { about: task, hint, link, failures, facts, pendingMs });
 }

@@ -1,4 +1,5 @@
-// Finds that the leader cannot make a cluster checkpoint. The journal then grows, because trims wait for one (O12).
+// Reports that the leader cannot create a cluster checkpoint. The journal then grows, because trimming waits for a
+// checkpoint (O12).
 
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { raise } from "./raise.ts";

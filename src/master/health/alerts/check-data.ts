@@ -48,7 +48,7 @@ export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Aler
   return [raise("DataUnreadable", text, { hint, link: "/data", size: missing })];
 }
 
-/** Skein speaks of `data rm` only if it knows of no worker that could bring any of the blobs back (B14). */
+/** The hint mentions `data rm` only if no known worker could bring any of the blobs back (B14). */
 function checkLost(blobs: BlobStatus, { missingHashes }: BlobSummary, state: State): Alert[] {
   if (missingHashes.some((hash) => blobs.whereabouts(hash).workers.length > 0)) return [];
   const lost = new Set(missingHashes);

@@ -21,9 +21,9 @@ import { tasksMin } from "./recent-attempts.ts";
 import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
 import { failingTaskText, uncomparedWorkerText } from "./sentences.ts";
 
-/** The failures that a task needs to be blamed. */
+/** The minimum number of failures before a task is blamed. */
 const taskFailuresMin = 10;
-/** A worker that cannot be compared with another needs more. */
+/** A worker that cannot be compared with another needs this many failures before it is blamed. */
 const uncomparedFailuresMin = 20;
 /** A task fails everywhere if it fails on this share of the workers that run it. */
 const everywhereShare = 0.8;
@@ -83,7 +83,7 @@ interface Spread {
 function failingEverywhere(state: State, record: TaskRecord, now: number): Spread | undefined {
   const { streak, workers } = record;
   if (!streak) return undefined;
-  // A bad deploy stays one after its job has failed within seconds. But a new command line is seldom a deploy.
+  // A bad deploy counts even if its job has failed within seconds. But a new command line is seldom a deploy.
   const isDeploy = streak.newCode !== undefined && record.worked?.kind === "function";
   if (!hasLasted(isDeploy ? { ...streak, lastAt: now } : streak, taskFailuresMin)) return undefined;
   const failing: string[] = [];
@@ -99,7 +99,7 @@ function failingEverywhere(state: State, record: TaskRecord, now: number): Sprea
     : undefined;
 }
 
-/** Whether one of these jobs has the failing task, and is not from before its new code. */
+/** Whether one of the active jobs runs the failing task, and was not submitted before the task's new code. */
 function runs(
   { jobs }: State,
   active: Worker["active"],
@@ -112,7 +112,7 @@ function runs(
   return false;
 }
 
-/** With the code that worked, a single failing job most likely has bad inputs (X16). */
+/** If the code has worked before, a single failing job most likely has bad inputs (X16). */
 function isTaskAlert({ jobs }: State, { worked }: TaskRecord, streak: TaskStreak): boolean {
   if (worked?.kind === "app") return false;
   if (streak.newCode) return true;
@@ -137,7 +137,7 @@ function taskAlert(
   return raise("TaskFailing", text, { about: task, hint, link: `/jobs/${id}`, facts, ages });
 }
 
-/** Only a few tasks get an alert of their own, so without this one no hook would hear of the others. */
+/** Only a few tasks get an alert of their own, so without this summary alert no hook would fire for the others. */
 function checkManyTasks({ alerts }: State, tasks: ReadonlySet<string>): Alert[] {
   if (tasks.size <= pastLimits.alertsEachMax) return [];
   const isOpen = (about: string) => alerts.has(alertKey({ name: "TaskFailing", about }));
@@ -191,9 +191,9 @@ function isBroken(streak: Streak): boolean {
 }
 
 /**
- * A worker that fails at once is always free, so it gets all tasks while the others are busy. If another worker
- * is idle, the tasks only happen to go to this one, and nothing speaks against it. Neither does a task that
- * has never worked, unless it keeps running on another worker.
+ * A worker that fails immediately is always free, so it gets all tasks while the others are busy. If another worker is
+ * idle, the tasks go to this worker only by chance, which is no evidence against it. A task that has never worked is no
+ * evidence either, unless it keeps running on another worker.
  */
 function isUncomparedFault(
   state: State,

@@ -1,5 +1,6 @@
-// Finds the masters whose archives have gaps (A11). A leader with a gap has lost ids that callers gave (I2). Its gap
-// may never close, so that alert lasts for the leader's first hour. `skein status` keeps reporting the gap.
+// Finds the masters whose archives have gaps (A11). A leader with a gap has lost some of the ids that callers gave their
+// jobs (I2). Its gap may never close, so that alert lasts only for the leader's first hour. `skein status` keeps
+// reporting the gap.
 
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";

@@ -8,8 +8,8 @@ import { definitionOf, subjectOf } from "../../../protocol/alerts.ts";
 import { recordsOf } from "./raise.ts";
 
 /**
- * `found` is what the standby `own` has found itself. It also knows best how it is doing. `stopped` has the keys of
- * the alerts that the leader no longer finds.
+ * `found` has the alerts that the standby `own` has found itself. For alerts about that standby, these take precedence
+ * over the journal. `stopped` has the keys of the alerts that the leader no longer finds.
  */
 export function recordedByLeader(
   { alerts }: State,

@@ -1,5 +1,5 @@
-// Describes a commit loss (X30). Unlike other alerts, it is not found again each second: an election or
-// lost-commits-watch.ts begins it, and only an acknowledgement ends it.
+// Describes lost commits (X30). Unlike other alerts, this one is not evaluated every second: an election or
+// lost-commits-watch.ts opens it, and only an acknowledgement ends it.
 
 import type { State } from "../../../core/state.ts";
 import { lostCommitsAlert } from "../../../core/alerts/alert.ts";

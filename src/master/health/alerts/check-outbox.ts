@@ -1,4 +1,4 @@
-// Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller is told.
+// Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller gets an error.
 
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { age, count, plural } from "../../../text/format.ts";

@@ -29,7 +29,7 @@ export function checkOverdue({ queues }: State, all: readonly Overdue[]): Alert[
   });
 }
 
-/** The name by which commands take the task. */
+/** The task's name in the form that CLI commands accept. */
 export function overdueName({ job, task }: Overdue): string {
   return job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
 }

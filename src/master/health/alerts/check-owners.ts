@@ -14,7 +14,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { listed } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
-/** Of the tokens that let a name submit: when the newest was made, and when the last one ends. */
+/** Among the tokens that let a name submit: when the newest was created, and when the last one expires. */
 export interface Cover {
   readonly madeWall: number;
   readonly untilWall: number;
@@ -34,7 +34,7 @@ export function coversOf({ tokens }: State, wall: number): Map<string, Cover> {
   return covers;
 }
 
-/** A name in which schedules or services act, and whose last token has an end. */
+/** A name under which schedules or services act, and whose last token has an expiry date. */
 export interface EndingOwner {
   readonly name: string;
   /** 0 if it has no token left. */

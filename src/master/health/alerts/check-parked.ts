@@ -59,7 +59,7 @@ function refusedAmong(state: State, all: ReadonlySet<Job>): Omit<RefusedTask, "t
   return job && { job, jobs };
 }
 
-/** The text has no message of the task, because the journal outlives a deleted job. */
+/** The text omits the task's error message, because the journal outlives a deleted job. */
 function alertOf({ task, job, jobs }: RefusedTask): Alert {
   const id = shortId(job.id);
   const [[, refusals] = []] = parkedTasks(job);

@@ -1,5 +1,6 @@
 // Describes the stalls that the progress watch has detected (X29). A stall is a warning at first, and later raises
-// `WorkStalled` for the queue whose work waits. A hang cannot be told from slow work, so no suggested command is destructive.
+// `WorkStalled` for the queue whose work waits. A hang is indistinguishable from slow work, so no suggested command is
+// destructive.
 
 import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";
@@ -89,7 +90,7 @@ export function blockingStalls(state: State, time: number, watch: ProgressWatch)
   return recordsOf(checkStalledQueues(state, time, watch, Infinity));
 }
 
-/** The name by which commands take the task that is to blame. */
+/** The name of the blocking task, in the form that CLI commands accept. */
 function blamedName({ job, attempt }: WorkStall): string {
   return attempt && job.tasks.count > 1 ? `${shortId(job.id)}/${attempt.task}` : shortId(job.id);
 }
@@ -121,7 +122,7 @@ export interface Remedy {
   readonly command: string;
 }
 
-/** For `skein why`, so its command is the next one to look at. */
+/** The remedy for `skein why`, so its command is the next diagnostic step after `why`. */
 export function remedyOf(stall: WorkStall): Remedy {
   const { job, attempt } = stall;
   const isOfWorker = attempt && isTerminating(job.tasks, attempt.task);

@@ -1,6 +1,6 @@
-// Finds that the archive's size keeps jobs for less than a day, and for less than their queues ask (A10). The
-// callers' ids go with the jobs, so a repeated enqueue then runs a second time. It also finds an `--archive` or a
-// `--keep` for which the database or the disk has no space (A12).
+// Reports that the archive's size limit retains jobs for less than a day, and for less than their queues ask (A10). The
+// callers' ids are pruned with the jobs, so a repeated enqueue then runs a second time. It also reports an `--archive` or
+// a `--keep` for which the database or the disk has no space (A12).
 
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
@@ -25,7 +25,8 @@ export interface RetentionFacts {
 }
 
 export function checkRetention(state: State, facts: RetentionFacts): Alert[] {
-  // After the size was raised, the archive covers too little for a while, but its size no longer cuts it.
+  // After the size limit was raised, the archive covers too short a time for a while, but the limit is no longer the
+  // cause.
   if (!isAtLimit(facts.extent, facts.limit)) return [];
   return [...checkReach(state, facts), ...checkUnmetSize(facts)];
 }

@@ -36,7 +36,7 @@ export interface Stop {
   readonly job?: string;
 }
 
-/** Absent for a past state. */
+/** Undefined for a historical state. */
 export type RunTimers = Pick<ProgressWatch, "ofSchedule"> | undefined;
 
 /** Warnings come last. */
@@ -49,7 +49,7 @@ export function checkSchedules(state: State, wall: number, timers?: RunTimers): 
   for (const [about, schedule] of state.schedules) {
     if (alerts.length === pastLimits.alertsEachMax) break;
     const stop = stopOf(schedule);
-    // The loss has its own alert.
+    // Lost commits have their own alert.
     if (stop?.kind === "loss") continue;
     if (stop?.kind === "restored") restored.push(about);
     else if (stop)
@@ -125,7 +125,8 @@ function whyRefused(schedule: Schedule, cover: Cover | undefined): Stop | undefi
     const what = refusal ? "could not start its last run" : "cannot start its next run";
     return refused(`${what}. ${ownerGone(by)}`, vouchingCommand(by));
   }
-  // New settings or a new token may be the cure. The alarm must not ring until a monthly run has proved that.
+  // New settings or a new token may have fixed the cause. The alert must not stay open until, say, a monthly run has
+  // proved that.
   if (!refusal || Math.max(setWall, cover.madeWall) > refusal.wall) return undefined;
   return refused(
     `could not start its last run. ${refusal.why}`,
@@ -193,7 +194,7 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
     return { text: timedOut + replaces + text, job: job.id };
   }
-  // As with a refusal, new settings may be the cure.
+  // As with a refusal, new settings may have fixed the cause.
   if (setWall > dueWall) return undefined;
   if (skipped?.kind === "late") return { text: `The last run was skipped. ${skipped.why}` };
   if (!outstanding?.job || last?.ended !== "failed") return undefined;

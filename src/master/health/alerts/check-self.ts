@@ -165,7 +165,10 @@ function checkCommits({ id, unknownCommits }: SelfFacts): Alert[] {
   return [raise("JournalEngine", text, { about: id, level: "bad", link })];
 }
 
-/** All masters share the engine, so the leader speaks for them, except about their own credentials. */
+/**
+ * All masters share the engine, so only the leader reports its warnings. Each master reports those about its own
+ * credentials.
+ */
 function checkEngine({ id, leads, warnings }: SelfFacts): Alert[] {
   return warnings.map(({ text, todo, kind }) => {
     const level = leads && kind === "refused" ? "bad" : "warn";
@@ -177,7 +180,7 @@ function checkEngine({ id, leads, warnings }: SelfFacts): Alert[] {
   });
 }
 
-/** A process that lags sees its appends end late, so the journal is then not blamed. */
+/** A process whose event loop lags also measures its appends as slow, so the journal is then not blamed. */
 function checkSpeed({ id, now, lag, slowAppends }: SelfFacts): Alert[] {
   const period = lag ?? slowAppends;
   if (!period) return [];

@@ -71,9 +71,9 @@ function shortage(
   const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;
   const answers = all.some(isHealthy);
   const fields = { level: answers ? "warn" : "bad", hint: `skein why ${name}`, link } as const;
-  // Whoever deploys sees a start that fails.
+  // A failed start is only shown and not recorded, because whoever deploys sees it.
   if (word !== "short") return { text, ...fields };
-  // A service that still responds is short during every upgrade of its workers.
+  // A service that still responds is short of replicas during every upgrade of its workers.
   const pending = answers && { pendingMs: pastLimits.alertPlannedMs };
   return raise("ServiceShort", text, { about: name, ...fields, ...pending });
 }

@@ -30,12 +30,12 @@ export function checkStandbys(
   const absences = away.map((about) => {
     const excuse = excuseOf(about);
     const facts = { wasStopped: excuse === "stopped", leavesNoStandby: here.size === 1 };
-    // The leader cannot tell a master that died from one that hangs or is cut off.
+    // The leader cannot distinguish a master that died from one that hangs or is partitioned.
     const what = facts.wasStopped
       ? "was stopped, and has not come back"
       : "is down: the leader cannot reach it";
     const plain = `Master ${about} ${what}. ${left}.`;
-    // A replacement has a new id, so the leader cannot tell it from a standby that has taken over.
+    // A replacement has a new id, so the leader cannot distinguish it from a standby that has taken over.
     const ifReplaced = `Master ${about} ${what}. ${running}. If ${about} was replaced, no action is needed: the cluster forgets it within ${lasting(limits.vanishedMs)}.`;
     const text = facts.leavesNoStandby
       ? `Master ${about} ${what}. No other master stands by.`

@@ -91,7 +91,7 @@ export function checkFullQueues(state: State): Alert[] {
   });
 }
 
-/** The state does not say when a queue was paused, or by whom. `by` is empty in a cluster without an audit. */
+/** The state does not record when a queue was paused, or by whom. `by` is empty in a cluster without an audit log. */
 export interface Pause {
   readonly wall: number;
   readonly by: string;

@@ -18,7 +18,7 @@ import { raise } from "./raise.ts";
 interface FailedUndos {
   first: Job;
   undos: number;
-  /** Those that a recovery would retry. It skips a cancelled undo, and one with an unfinished retry. */
+  /** The number of undos that a recovery would retry. It skips a cancelled undo, and an undo with an unfinished retry. */
   recoverable: number;
 }
 

@@ -124,7 +124,7 @@ function appsToStart(state: State): string[] {
   return [...new Set(jobs.flatMap((job) => hostingApp(state, job) ?? []))];
 }
 
-/** A task that waits for its time, or in a paused queue, does not miss a worker yet. */
+/** A task that is delayed, or is in a paused queue, does not need a worker yet. */
 function needsWorker({ classes, queues }: State): boolean {
   for (const { queue } of classes.values()) {
     if (queue !== servicesQueue && queue !== drillQueue && !queues.get(queue)?.paused) return true;

@@ -1,6 +1,6 @@
 // Measures the disk of a master's data directory, and how much of it Skein takes. Adding up Skein's files is slow,
-// so that happens only while `DiskFull` is raised, and at most once a minute. The calls that run at rest are
-// synchronous, because each asynchronous one would wake two threads.
+// so that happens only while `DiskFull` is raised, and at most once a minute. The calls that run on an idle master are
+// synchronous, because each asynchronous call would wake two threads.
 
 import { existsSync, statfsSync } from "node:fs";
 import { lstat, opendir } from "node:fs/promises";
@@ -60,7 +60,7 @@ export class DiskSpace {
     const copies = temporaryFoldersIn(this.#ownDir);
     const before = copies.length > 0 ? await bytesIn(copies) : 0;
     const { blocks, bfree, bavail, bsize } = statfsSync(this.#dir);
-    // Some file systems do not tell their size.
+    // Some file systems do not report their size.
     if (blocks === 0) return;
     const after = copies.length > 0 ? await bytesIn(temporaryFoldersIn(this.#ownDir)) : 0;
     const temporaryBytes = Math.max(before, after);

@@ -20,7 +20,10 @@ export class Evidence {
   readonly outages: TaskOutages;
   readonly pauses = new Map<string, Pause>();
   readonly #clock: Clock;
-  /** The masters that resigned or said goodbye: when each was last missed, and when its excuse ends. */
+  /**
+   * The masters that resigned or shut down cleanly: when each was last absent, and until when its absence counts as
+   * planned.
+   */
   readonly #shutdowns = new Map<string, { awayAt: number; endsAt: number }>();
   /** The masters that have not been seen since a leader resigned, and whether none has been elected since. */
   readonly #unseen = new Set<string>();
@@ -56,8 +59,9 @@ export class Evidence {
   }
 
   /**
-   * A master that stays for a while after its shutdown has only handed over, or is back. A short visit proves nothing:
-   * a master lingers before it ends, and on a busy machine it falls silent again just after its start.
+   * Forgets the shutdown of a master that has stayed connected for a while, because it has only handed over or is back. A
+   * brief connection proves nothing: a master lingers before it exits, and on a busy machine it goes silent again just
+   * after its start.
    */
   standBy(live: readonly Standby[]): void {
     const now = this.#clock.now();
@@ -107,7 +111,8 @@ export class Evidence {
       this.saidGoodbye(note.master);
       this.#vacated(state);
     } else if (note.about === "master.joined") {
-      // A standby does not see who stays, and a master that keeps dying at its start never does.
+      // Set a deadline, because a standby cannot see which masters stay connected, and a master in a crash loop never
+      // stays.
       const shutdown = this.#shutdowns.get(note.master);
       const endsAt = this.#clock.now() + pastLimits.alertResolveMs;
       if (shutdown) shutdown.endsAt = Math.min(shutdown.endsAt, endsAt);
@@ -120,7 +125,10 @@ export class Evidence {
     }
   }
 
-  /** A standby says goodbye only to the leader. So after a resignation, nobody knows which ones were stopped. */
+  /**
+   * A standby announces its shutdown only to the leader. So after a resignation, it is unknown which standbys were
+   * stopped.
+   */
   #vacated({ masters }: State): void {
     this.#isVacant = true;
     for (const id of masters.keys()) this.#unseen.add(id);

@@ -6,7 +6,7 @@ export interface OutcomeCounts {
   failed: number;
 }
 
-/** The failures that a worker needs to be blamed. */
+/** The minimum number of failures before a worker is blamed. */
 export const workerFailuresMin = 5;
 /** Among a thousand workers one is always unlucky. So chance must be a billion times less likely than a fault. */
 const evidenceMin = Math.log(1e9);

@@ -3,8 +3,8 @@
 // Owns: what this master has seen itself, until the journal has recorded the loss or has proved to be complete.
 //
 // - Only a leader judges a witness. If it was deposed without noticing, the journal rejects its entry.
-// - A standby offers its own loss to the leader. On PostgreSQL it also leaves a memo, because it may have no
-//   connection to the leader. So does a master that halts, because its successor may start on an empty disk.
+// - A standby sends its own evidence to the leader. On PostgreSQL it also leaves a memo in the database, because it may
+//   have no connection to the leader. So does a master that halts, because its successor may start on an empty disk.
 
 import { positionOf } from "../../../core/masters/elections.ts";
 import type { Answer } from "../../../core/refusal.ts";
@@ -51,7 +51,7 @@ export class LostCommitsWatch {
   /** The first batch of a commit loss that this standby knows of, and that the journal has not recorded. */
   offered: number | undefined;
   readonly #ports: LostCommitsPorts;
-  /** Each has the function that discards its stored copy. */
+  /** The pending reports, each with the function that discards its stored copy. */
   readonly #pending = new Map<LostCommitsReport, (() => Promise<void>) | undefined>();
   readonly #memoPrefix: string;
   #retryAt = 0;
@@ -87,7 +87,7 @@ export class LostCommitsWatch {
     if (!loop.leads) return this.#offer(state);
     if (clock.now() < this.#retryAt) return;
     for (const { witness, evidence } of this.#reports()) this.report(witness, evidence);
-    // In a stored journal, a leader of 0.9.0 may have ended these.
+    // Reopen the alerts of unacknowledged losses, because a leader of 0.9.0 may have ended them.
     for (const fork of state.elections) {
       if (!fork.loss || fork.loss.isAcknowledged) continue;
       const key = alertKey({ name: lostCommitsAlert, about: String(fork.index) });
@@ -140,7 +140,7 @@ export class LostCommitsWatch {
     if (lossReport) this.#pending.set(lossReport, undefined);
   }
 
-  /** Calls `halt` once the next leader can learn how far this master had come. */
+  /** Calls `halt` once the next leader can learn this master's last position. */
   beforeHalt(why: Error, halt: () => void): void {
     const { clock, database, loop } = this.#ports;
     const isRewound =
@@ -169,7 +169,7 @@ export class LostCommitsWatch {
   #discardSettled(state: State): void {
     for (const [lossReport, discard] of this.#pending) {
       const fork = forkOf(state, lossReport.evidence);
-      // A journal that is still shorter has yet to get its fork, or to get the batches back.
+      // Keep the evidence while the journal is still shorter, because it may yet fork or get the batches back.
       if (fork ? !fork.loss : state.index < lossReport.evidence.index) continue;
       this.#pending.delete(lossReport);
       discard?.().catch(() => {}); // Evidence that remains is judged again, with the same result.

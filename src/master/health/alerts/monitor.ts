@@ -35,7 +35,7 @@ export interface MonitorPorts {
   readonly sample: (state: State) => void;
   /** Whether the checks are timing nothing, so that they may sleep while the state is unchanged. */
   readonly isIdle: (state: State) => boolean;
-  /** The alerts of this moment. A standby finds only its own. */
+  /** The current alerts. A standby finds only its own. */
   readonly find: (state: State) => readonly NamedAlert[];
   /** Whether this master knows too little to say that an alert of an earlier leader is over. */
   readonly isUndecided: (state: State, alert: RecordedAlert) => boolean;

@@ -33,7 +33,7 @@ export interface Streak extends OutcomeCounts {
 }
 
 export interface WorkerStreak extends Streak {
-  /** The task's ends on all workers before this streak. */
+  /** The task's outcome counts on all workers before this streak. */
   readonly before: Readonly<OutcomeCounts>;
   /** The same counts after its last failure. */
   after: Readonly<OutcomeCounts>;

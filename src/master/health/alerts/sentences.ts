@@ -1,5 +1,5 @@
-// The sentences that several checks need, or a check and an incident's report. The latter are written from the
-// facts of their alert, and in the past tense if the alert is over.
+// The sentences that several checks share, or that a check shares with an incident's report. The latter are built from
+// the facts of their alert, and use the past tense if the alert is over.
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
 import { who } from "../../../display/whom.ts";

@@ -2,8 +2,8 @@
 // its own process was frozen. Nothing can be journaled then, so a stall is recorded when it is over (X12).
 //
 // - A stall counts only once this master has appended again in the same term. Otherwise another master may have led
-//   meanwhile, and its election tells how long nobody did.
-// - A sleeping machine is no stall (X13). A process that was frozen must have a sign that its machine was awake.
+//   meanwhile, and that master's election shows how long there was no leader.
+// - A sleeping machine is not a stall (X13). A frozen process counts only with evidence that its machine was awake.
 
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
@@ -48,7 +48,7 @@ const gapMs = 5_000;
 export class Stalls {
   readonly #ports: StallPorts;
   #wait: Wait | undefined;
-  /** Those that the journal does not have yet, oldest first. */
+  /** The stalls that the journal has not recorded yet, oldest first. */
   #stalls: Stall[] = [];
   #ranAt: number;
   #ranWall: number;
@@ -102,7 +102,7 @@ export class Stalls {
     if (!wait) return;
     const now = this.#now();
     if (wait.index === index && (leader === null || leader.id === this.#ports.own)) {
-      // A refused batch is not tried again unless somebody asks.
+      // A refused batch is retried only when a new request arrives.
       const { refusedAt = now, triedAt } = wait;
       this.#endWait(triedAt - refusedAt > gapMs ? refusedAt : now);
       for (const stall of this.#stalls) {
@@ -117,7 +117,7 @@ export class Stalls {
     const now = this.#now();
     this.#stalls = this.#stalls.filter((stall) => stall.isSure || stall.term === state.term);
     const [stall] = this.#stalls;
-    // The signal may be handled after the timers that were due.
+    // Wait briefly, because SIGCONT may be handled after the timers that were due.
     if (!stall?.isSure || now - stall.until < tickMs / 2) return [];
     const alert = alertOf(stall, this.#ports.own, now);
     const isOpen = state.alerts.has(alertKey(alert));

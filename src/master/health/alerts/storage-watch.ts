@@ -1,7 +1,7 @@
 // Lets a leader vouch for a storage that has changed under it, as in a failover of the database (X35).
 //
 // Nothing has to wait for this. If the new storage lacks one of the leader's batches, the next append halts the leader
-// before it can act. If the leader ends before it has vouched, its successor opens a commit loss.
+// before it can act. If the leader exits before it has vouched, its successor reports lost commits.
 
 import { storageEntries } from "../../../core/masters/storage.ts";
 import type { Journal } from "../../../journal/journal.ts";

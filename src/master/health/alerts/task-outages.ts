@@ -88,7 +88,8 @@ export class TaskOutages {
     for (const measure of measuresOf(state, effects)) {
       const { kind, task, position } = measure;
       if (kind === "attemptFailed") this.#failed(state, measure);
-      // New jobs of a workflow whose last step always fails still reach its earlier waits.
+      // A suspension counts only beyond the point of failure, because new jobs of a workflow whose last step always fails
+      // still reach its earlier waits.
       const hasPassed =
         kind === "attemptSuspended" && position > (this.#failures.get(task)?.position ?? 0);
       if (hasPassed || kind === "attemptSucceeded") this.#failures.delete(task);

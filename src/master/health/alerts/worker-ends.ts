@@ -3,9 +3,9 @@
 //
 // Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
 // blamed. For an app they must also run the same version, or the workers of a bad deploy would be blamed.
-// Once a worker has recovered, it is compared only with what ended until its last failure. Otherwise the workers
-// that ran during an outage would be blamed for the successes of those that joined after it.
-// One that has attempted a task only during the outage has not recovered, and looks like a broken machine for an hour.
+// Once a worker has recovered, it is compared only with the attempts that ended before its last failure. Otherwise the
+// workers that ran during an outage would be blamed because of the successes of those that joined after it. A worker that
+// has attempted a task only during the outage has not recovered, and looks like a broken machine for an hour.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
@@ -56,7 +56,7 @@ const sharedMs = 500;
 
 /** Rare failures prove nothing, however many attempts an hour has. A streak ends for the same reason. */
 const shareMin = 0.1;
-/** With fewer ends elsewhere there is nothing to compare with. */
+/** The minimum number of ended attempts on other workers for a comparison. */
 const elsewhereMin = 10;
 
 const nothing: WorkerHour = { lastHour: { ended: 0, failed: 0 }, fault: null };
@@ -222,7 +222,7 @@ function split({ ended, failed }: FailureCounts) {
   return { succeeded: ended - failed, failed };
 }
 
-/** `environment_failed` falls on the worker that happened to fail last, and no task has run. */
+/** `environment_failed` does not count, because it is attributed to whichever worker failed last, and no task has run. */
 export function reflectsOnWorker(code: number): boolean {
   return code !== endReasons.environmentFailed.code;
 }

@@ -24,7 +24,7 @@ export interface Now {
   readonly workers: ReadonlyMap<string, string>;
   /** The masters that are known to run. */
   readonly masters: ReadonlySet<string>;
-  /** Those that are known not to run. */
+  /** The masters that are known to be down. */
   readonly down: ReadonlySet<string>;
   readonly leader: string | null;
   readonly pausedQueues: ReadonlySet<string>;

@@ -1,5 +1,6 @@
-// Makes a finding of the two rows of each alert. The alert's own words speak of the present and have the
-// numbers of their moment. So they serve as proof, and an alert that has stopped gets a sentence in the past.
+// Builds a finding from the two timeline rows of each alert, its beginning and its end. The alert's own text is in the
+// present tense, with the numbers at that time. So it serves as evidence, and an alert that has ended gets a sentence in
+// the past tense.
 
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import { definitionOf } from "../../../protocol/alerts.ts";
@@ -65,7 +66,7 @@ function endsAt({ about, until }: Finding, { master, wall }: TimelineRow): boole
   return about.includes(master) && until !== null && Math.abs(until - wall) < noticedMs;
 }
 
-/** The rows of the workers that had fallen silent shortly before a time, and were not back. */
+/** The rows of the workers that had gone silent shortly before `wall`, and had not returned. */
 function silentAt(rows: readonly TimelineRow[], wall: number): TimelineRow[] {
   const silent = new Map<string, TimelineRow>();
   for (const row of rows) {
@@ -107,7 +108,7 @@ function sentenceOf(finding: Finding): string {
   return `${fillIn(summary, finding, until === null ? present : past)}${lasted}${reported}.`;
 }
 
-/** An alert's own sentence, without the counts of its moment. */
+/** An alert's own sentence, without the counts from the time when it was raised. */
 function retold(finding: Finding, isOver: boolean): string {
   const { kind, alertText = "" } = finding;
   const [who = ""] = finding.about;

@@ -10,7 +10,7 @@ const tasksMax = 10_000;
 const changesMax = 1_000;
 
 export class ChangeDetector {
-  /** Each task's codes. Programs that take turns with two versions bring nothing new. */
+  /** The code versions seen for each task. Programs that alternate between two versions do not count as a change. */
   readonly #codes = new Map<string, string[]>();
   readonly #newCode: NewCode[] = [];
   readonly #newVersions: NewVersion[] = [];

@@ -13,7 +13,7 @@ export interface Failure {
   readonly isLast: boolean;
 }
 
-/** The jobs and the errors that are told apart, and how many errors a report names. */
+/** The most distinct jobs and errors that are tracked, and the number of errors that a report names. */
 const keptMax = 10_000;
 const shownMax = 5;
 

@@ -23,7 +23,7 @@ export interface Finding {
   /** When the last of its beginnings was recorded. */
   readonly recorded: number;
   readonly proof: readonly string[];
-  /** The words of an alert, and the command that `skein status` suggested for it. */
+  /** The text of an alert, and the command that `skein status` suggested for it. */
   readonly alertText?: string;
   readonly hint?: string | null;
   /** What the journal has of an alert's facts. Read them with `factsOf`. */
@@ -43,8 +43,8 @@ export interface Finding {
 }
 
 /**
- * `died`: its process ended. `silent`: it gave no sign, and its process lives. `gone`: either of the two.
- * `all`: every master's process ended. `journal`: masters were alive, and none of them could write.
+ * `died`: its process exited. `silent`: it stopped responding, but its process is alive. `gone`: either of the two.
+ * `all`: every master's process exited. `journal`: masters were alive, but none of them could write.
  */
 export type LeaderEnd = "died" | "silent" | "gone" | "all" | "journal";
 
@@ -58,7 +58,7 @@ export function factsOf<Name extends keyof FactsOf>(
   }: Pick<Finding, "kind" | "facts" | "alertText" | "hint">,
   name: Name,
 ): Partial<FactsOf[Name]> {
-  // The finder of this name wrote the facts.
+  // The cast is safe, because the health check for this name wrote the facts.
   return (kind === name ? (facts ?? oldAlertFacts(name, alertText, hint)) : {}) as Partial<
     FactsOf[Name]
   >;

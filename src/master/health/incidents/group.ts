@@ -1,5 +1,5 @@
-// Groups findings into incidents (X15). One thing is one finding, so a finding first absorbs its own echoes.
-// Then whatever began within a minute forms an incident, with the likeliest root first.
+// Groups findings into incidents (X15). First, each finding absorbs its echoes, which are other symptoms of the same
+// event. Then the findings that began within a minute form an incident, with the likeliest root cause first.
 
 import { subjectOf } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -83,7 +83,7 @@ function withoutEchoes(findings: readonly Finding[]): Finding[] {
   });
 }
 
-/** Whether `other`, whose kind and subject fit `root`, came at a time that makes it only another sign of it. */
+/** Whether `other`, whose kind and subject match `root`, occurred at a time that makes it only another symptom of `root`. */
 function isEcho(root: Finding, other: Finding): boolean {
   if (!isLeader(root)) {
     return (
@@ -91,7 +91,7 @@ function isEcho(root: Finding, other: Finding): boolean {
       root.since <= (other.until ?? Infinity) + simultaneousMs
     );
   }
-  // A process that stood still finds afterwards that everything took long.
+  // A process that was frozen finds afterwards that all its operations were slow.
   const latest =
     other.kind === "MasterAway"
       ? (root.back ?? Infinity)
@@ -99,7 +99,7 @@ function isEcho(root: Finding, other: Finding): boolean {
   return other.since >= root.since - simultaneousMs && other.since <= latest + simultaneousMs;
 }
 
-/** Findings of one kind become one if they began at once, or are about the same worker or master. */
+/** Findings of one kind are merged if they began at the same time, or are about the same worker or master. */
 function merged(group: readonly Finding[]): Finding[] {
   const alike: [Finding, ...Finding[]][] = [];
   for (const finding of group) {

@@ -1,4 +1,4 @@
-// Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
+// Describes the counts of a time span: the impact of the incident, and the numbers that support a finding.
 
 import { definitionOf } from "../../../protocol/alerts.ts";
 import { count, listed, plural, shortId, took } from "../../../text/format.ts";

@@ -30,7 +30,7 @@ import {
 import { isOngoing, named, type Finding } from "./finding.ts";
 
 interface Kind {
-  /** Completes "Nothing in the history explains why …", for a kind whose own words give no reason. */
+  /** Completes "Nothing in the history explains why …", for a kind whose own text gives no reason. */
   readonly unexplained?: (who: string, finding: Finding) => string;
   /** What to do even when it is over, such as the search for its cause. */
   readonly advice?: (finding: Finding, now: Now, counts: SpanFacts | undefined) => Advice[];
@@ -150,7 +150,10 @@ const table: Readonly<Partial<Record<KindName, Kind>>> = {
 
 const kinds = new Map(Object.entries(table));
 
-/** A leader's end ranks with the stalls, which are reported as one, and a lost worker with the silent ones. */
+/**
+ * A lost or silent leader takes the rank of `MasterStalled`, which is reported as a silent leader. A lost worker ranks
+ * right after silent workers.
+ */
 const ranked = Object.keys(alertTable).flatMap((name) => {
   if (name === "MasterStalled") return ["LeaderLost", "LeaderSilent"];
   return name === "WorkersSilent" ? [name, "WorkerLost"] : [name];

@@ -1,6 +1,6 @@
-// Finds the leaders that ended without resigning (X15), and tells what became of them. A process gets a new
-// incarnation at each start. So a leader that returns with a new one has died, and a leader that returns with
-// its old one only stood still or was cut off. A leader that stalled and kept its term is a silent one too.
+// Finds the leaders that ended without resigning (X15), and determines what happened to them. A process gets a new
+// incarnation at each start. So a leader that returns with a new incarnation has died, and a leader that returns with the
+// same one was only frozen or partitioned. A leader that stalled but kept its term counts as silent too.
 
 import { isStall } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -33,17 +33,17 @@ export interface LeaderEvidence {
   readonly elected: ReadonlyMap<number, string>;
   /** The masters that are known to run now, with their incarnations. */
   readonly running: ReadonlyMap<string, string>;
-  /** The masters that are known not to run. A standby knows neither of most others. */
+  /** The masters that are known to be down. A standby does not know the status of most other masters. */
   readonly down: ReadonlySet<string>;
   /** The `MasterAway` alerts, oldest first. */
   readonly absences: readonly Finding[];
-  /** When the newest batch was made. What a stalled journal has not recorded proves nothing. */
+  /** When the newest batch was created. The absence of later rows proves nothing, because the journal may be stalled. */
   readonly now: number;
 }
 
 /** A live standby takes over much sooner than this, unless it cannot write either. */
 const journalSilenceMs = 8_000;
-/** Masters that are told to stop at once have all ended within this time. */
+/** Masters that are stopped together have all exited within this time. */
 const stoppingMs = 3_000;
 /** By these times the leader has surely recorded a master that stayed away: as an alert, and as having left. */
 const missedMs = 2 * pastLimits.alertGraceMs;
@@ -144,7 +144,7 @@ function wasStoppedLast(
   return evidence.arrivals.get(old.index)?.isOld === true && !hadStoodBy;
 }
 
-/** A stall does the harm of a silent leader, whether or not an election follows. Other findings stay as they are. */
+/** A stall has the same impact as a silent leader, whether or not an election follows. Other findings are unchanged. */
 export function stallAsSilence(finding: Finding): Finding {
   const { kind, about, since, until, recorded } = finding;
   if (!isStall(kind)) return finding;
@@ -188,7 +188,10 @@ function incarnationOf(row: TimelineRow | undefined, { arrivals, elected }: Lead
   return won ?? arrivals.get(row.index)?.incarnations[row.master];
 }
 
-/** A process that returns writes no row. It shows by what is not written, or by running now. */
+/**
+ * Whether the old leader's process came back without a restart. That writes no row, so it is inferred from missing rows,
+ * or from the process still running now.
+ */
 function returnedAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   const { old, next, oldAfter, wasForgotten } = takeover;
   const running = evidence.running.get(old.master);
@@ -198,7 +201,7 @@ function returnedAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
     ({ about, until }) => about.includes(old.master) && (until ?? Infinity) > next.wall,
   );
   if (absence && absence.since < restarted) {
-    // It was there before it went away again, or it was back before it was restarted.
+    // Either it was present and left again later, or it had returned before it was restarted.
     if (absence.since > next.wall + journalSilenceMs) return true;
     return !wasForgotten && (absence.until ?? Infinity) < restarted - journalSilenceMs;
   }
@@ -222,7 +225,10 @@ interface Facts {
   readonly back: number | null;
 }
 
-/** Makes a leader's echoes a part of it. An absence was noted while nobody knew its fate, so it is reworded. */
+/**
+ * Merges a leader's echoes into its finding. An absence was recorded before the leader's fate was known, so it is
+ * reworded.
+ */
 export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding {
   const absences = echoes.filter(({ kind }) => kind === "MasterAway");
   const [old = ""] = leader.about;

@@ -47,7 +47,7 @@ function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: 
   // People drain or cordon a machine in order to switch it off.
   const wasOut = before?.kind === "worker.draining" || before?.kind === "worker.cordoned";
   if (wasOut && tasks === 0) return true;
-  // A worker that was stopped while no master ran had nobody to say goodbye to.
+  // A worker that was stopped while no master was running could not announce its shutdown.
   const restart = restarts.findLast((wall) => wall <= row.wall) ?? -Infinity;
   const hasJoinedSince = before?.kind === "worker.joined" && before.wall >= restart;
   if (row.wall - restart > pastLimits.incidentJoinMs || hasJoinedSince) return false;

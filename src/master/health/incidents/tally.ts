@@ -30,7 +30,7 @@ import { FailureCount, type Failure } from "./failure-count.ts";
 import { ChangeDetector } from "./change-detector.ts";
 import { jobsNamed } from "./harm.ts";
 
-/** The pairs of a task and a worker that are told apart. */
+/** The most distinct pairs of task and worker that are tracked. */
 const endsMax = 10_000;
 /** Fewer successes say nothing about the usual pace. */
 const paceMin = 50;
@@ -233,7 +233,7 @@ function earlyMs({ suspects }: SpanQuestion): number {
   return suspects.workers.length + suspects.tasks.length > 0 ? 1_000 : 0;
 }
 
-/** Counts processor time, because this process has the lowest priority. A quarter of all time counts at least. */
+/** Measures CPU time, because this process has the lowest priority. At least a quarter of the elapsed time always counts. */
 function stopwatch(): () => number {
   const [used, startedAt] = [process.cpuUsage(), performance.now()];
   return () => {

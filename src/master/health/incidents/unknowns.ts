@@ -39,7 +39,10 @@ export function unknownsOf(
   ];
 }
 
-/** `earlier` are the likelier roots. A slow journal or loop comes before a leader only if it can cost a term. */
+/**
+ * `earlier` are the likelier root causes. A slow journal or loop precedes a leader's finding only if it was slow enough
+ * to cause an election.
+ */
 function isExplained(finding: Finding, earlier: readonly Finding[]): boolean {
   const { kind, about } = finding;
   if (kind === "MasterAway") return factsOf(finding, kind).wasStopped === true;

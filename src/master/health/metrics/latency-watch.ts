@@ -20,7 +20,7 @@ export interface SlowPeriod {
 }
 
 const slowPollsMin = 5;
-/** Slowness is plain if the slow waits take this many times the limit, or if at most this share of all is fast. */
+/** Slowness is severe if the slow waits take this many times the limit, or if at most this share of all waits is fast. */
 const plainFactor = 3;
 const plainFastShare = 0.1;
 
@@ -43,8 +43,8 @@ export class LatencyWatch {
   }
 
   /**
-   * Call this once a second. The second was slow if most of its waiting was in waits over the limit. `waitingMs` is
-   * the age of a wait that has not ended, and perhaps never will.
+   * Call this once per second. The second was slow if most of its waiting time was spent in waits over the limit.
+   * `waitingMs` is the age of a wait that has not ended, and perhaps never will.
    */
   poll(now: number, waitingMs = 0): void {
     const [slow, { count: fastCount, totalMs: fastMs }] = [this.#slow, this.#fast];

@@ -121,8 +121,8 @@ export function clusterWork(state: State): Work {
 }
 
 /**
- * The queues of jobs. Replicas never end, and a free task waits for nothing, so neither counts as work to do.
- * Nor does a drill.
+ * The queues of jobs. Services are excluded, because replicas never end and their unused tasks wait for nothing, so
+ * neither is pending work. Drills are excluded too.
  */
 export function jobQueues({ queues }: State): Queue[] {
   return [...queues.values()].filter(({ name }) => isJobQueue(name));

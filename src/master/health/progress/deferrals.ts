@@ -21,7 +21,7 @@ interface Deferred {
 }
 
 const deferringMin = 5;
-/** The first to defer stand for the rest. */
+/** Only this many of the first jobs to defer are tracked, as a sample. */
 const trackedMax = 20;
 
 export class Deferrals {

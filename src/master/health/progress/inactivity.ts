@@ -34,7 +34,10 @@ export interface Inactivity {
   attempts: number;
   /** The inactivity of the attempts before it, without the first few. */
   lostMs: number;
-  /** What it did in the interval before the latest poll, and whether an effect has shown progress since. */
+  /**
+   * Whether it made progress or printed in the interval before the latest poll, and whether an effect has shown progress
+   * since.
+   */
   hasProgressed: boolean;
   hasPrinted: boolean;
   hasNewProgress: boolean;
@@ -58,7 +61,7 @@ export interface Attempt {
   readonly inactivity: Readonly<Inactivity> | undefined;
 }
 
-/** A job may wait for any number of others. The oldest start first, so they stand for the rest. */
+/** A job may wait for any number of others. The oldest jobs start first, so this many of them suffice as a sample. */
 const awaitedMax = 100;
 /** After this many consecutive attempts without progress, their periods of inactivity add up. */
 const freshAttemptsMax = 3;
@@ -92,7 +95,7 @@ export class InactivityTracker {
     this.#signals.resetProgressRepeats(job, task);
   }
 
-  /** The attempts of this moment, without replicas and drills. */
+  /** The current attempts, without replicas and drills. */
   attempts(state: State): Attempt[] {
     // The index of an idle worker may list a thousand ended tasks, and this runs every second.
     const busy = regularWorkers(state).filter((one) => one.activeCount + one.aheadCount > 0);
@@ -132,7 +135,7 @@ export class InactivityTracker {
       }
     }
     if (!found.some(({ isQueued }) => isQueued)) return found;
-    // If nothing has started with its permits, an attempt has nothing to wait for.
+    // An attempt counts as queued only if a started attempt holds the permit that it needs.
     const awake = found.filter(({ job, task, isQueued }) => !isQueued && !isAsleep(job, task));
     const taken = new Set(awake.map(({ job }) => capacityKey(worker, job.spec)));
     return found.map((one) => {
@@ -204,7 +207,10 @@ export class InactivityTracker {
   }
 }
 
-/** The two are not added, because a healthy attempt needs its full time however many were lost before it. */
+/**
+ * The current and the lost attempts' inactivity are not added, because a healthy attempt needs its full time however many
+ * were lost before it.
+ */
 export function inactiveMsOf(inactivity: Readonly<Inactivity> | undefined): number {
   return inactivity ? Math.max(inactivity.ms, inactivity.lostMs) : 0;
 }
@@ -214,7 +220,7 @@ export function hasSettled(inactivity: Readonly<Inactivity> | undefined): boolea
   return (inactivity?.assignedMs ?? 0) >= startReportedMs;
 }
 
-/** The first of the items that fit, as far as they can stand for the rest. */
+/** Returns the first `awaitedMax` matching items, as a sample of all. */
 export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () => true): T[] {
   const first: T[] = [];
   for (const item of items) if (fits(item) && first.push(item) === awaitedMax) break;

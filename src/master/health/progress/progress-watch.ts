@@ -171,7 +171,7 @@ export class ProgressWatch {
   /** Whether a wait queue that an earlier leader may have reported, blaming this job, has still made no progress. */
   isUndecided(queue: string, blamed: string): boolean {
     if (this.#term === 0) return true;
-    // At first, attempts that were sent ahead cannot be told from those that run.
+    // At first, attempts that were sent ahead are indistinguishable from running ones.
     const isEarly = this.#leaderMs <= startReportedMs;
     const waitingIn = (timer: StallTimer) => (isEarly ? timer.head.node.job : blockedIn(timer));
     const waitQueues = [...this.#timers.byName.values()].filter(

@@ -1,7 +1,7 @@
 // Measures how long each wait queue has made no progress, and decides when that is a warning or critical (X29).
 //
-// - Only progress resets a timer. The timer pauses while its wait queue is empty or not due, so it survives a restart
-//   of the workers, or a moment in which every job is in a backoff.
+// - Only progress resets a timer. The timer pauses while its wait queue is empty or not due, so it survives a restart of
+//   the workers, or a period in which every job is in a backoff.
 // - A new timer starts at the shortest inactivity among its blockers, because nothing can have moved since then.
 // - The thresholds are the highest of all blockers since the last progress. Otherwise, the time of a slow job that is
 //   cancelled would count against the quick one that follows it.
@@ -62,7 +62,7 @@ export interface Poll {
   readonly leaderMs: number;
 }
 
-/** The limits are worked out from this time on, which gives the archive time to supply a history. */
+/** The thresholds are computed only after this time, which gives the archive time to supply a history. */
 export const earlyMs = (): number => pastLimits.stallMs / 2;
 /** A new leader has found the existing wait queues by then. */
 export const discoveryMs = 15_000;
@@ -95,7 +95,8 @@ export class StallTimers {
         this.byName.get(waitQueue.name) ?? (head && newTimer(waitQueue, head, blockers, poll));
       if (!timer) continue;
       this.#run(Object.assign(timer, { waitQueue }), head, blockers, poll);
-      // A schedule's times still wait between a run that has timed out and the next.
+      // A schedule keeps its timer between a run that has timed out and the next run, because its due times are still
+      // waiting.
       const isNeeded =
         head || (waitQueue.kind === "schedule" && found.has(waitQueue.name))
           ? found.has(waitQueue.name) || timer.stall.ms > 0
@@ -256,7 +257,7 @@ function newTimer(
   return { waitQueue, head, stall, isInherited: leaderMs <= discoveryMs, ...rest };
 }
 
-/** The times of a schedule keep coming due, whatever its run waits for. */
+/** A schedule keeps coming due, whatever its run is waiting for. */
 function isDue({ kind }: WaitQueue, verdict: Verdict<Node> | undefined): boolean {
   if (verdict?.is === "notDue") return kind === "schedule";
   if (verdict?.is === "retrying") return kind !== "parent" && kind !== "attempt";
@@ -267,7 +268,8 @@ function isDue({ kind }: WaitQueue, verdict: Verdict<Node> | undefined): boolean
 function hasOwnProgress(timer: StallTimer, isRunning: boolean, { waits, recent }: Poll): boolean {
   const { jobs, groups } = recent;
   const cause = timer.verdict?.node;
-  // The verdict is from an earlier poll, and its object of a job that has been packed never ends.
+  // Look the job up again. The verdict is from an earlier poll, and its job object is no longer updated once the job has
+  // been packed.
   const blamed = cause && cause.kind !== "group" ? cause.job.number : 0;
   if (jobs.has(blamed) && waits.state.jobs.peek(blamed)?.ended !== "") return true;
   const { number, spec } = timer.head.node.job;
@@ -278,7 +280,10 @@ function hasOwnProgress(timer: StallTimer, isRunning: boolean, { waits, recent }
   return kind !== "attempt" && jobs.has(number);
 }
 
-/** One attempt may well need its whole timeout. If all the permits of a queue seem to, that is an outage. */
+/**
+ * One attempt may well need its entire timeout. But if all attempts that hold a queue's permits seem to need it, that is
+ * an outage.
+ */
 function holdSeveralSlots(holders: readonly Attempt[]): boolean {
   const ofQueue = holders.filter(
     ({ job, worker: { hosted }, isQueued, inactivity }) =>

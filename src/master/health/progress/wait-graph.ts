@@ -97,7 +97,7 @@ export class WaitGraph<Node> {
   }
 }
 
-/** Every node that is left waits for a cycle. This strips those that are not needed to close one. */
+/** Every remaining node waits for a cycle, directly or not. This removes the nodes that are not needed to close a cycle. */
 function inCycles<Node>(
   waiters: ReadonlyMap<Node, readonly Node[]>,
   left: readonly Node[],

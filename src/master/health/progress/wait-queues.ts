@@ -50,7 +50,7 @@ export class WaitQueueFinder {
     return this.#ordered.isComplete && this.#paused.isComplete && this.#read.isComplete;
   }
 
-  /** A replacement takes the timers of its job with it, so the name needs its own. */
+  /** A job's timers are discarded when the job is replaced, so its unique name needs a timer of its own. */
   noteReplaced(state: State, job: Job): void {
     if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
     const namesakes = [job, ...unfinishedNamesakesOf(state, job.spec)];

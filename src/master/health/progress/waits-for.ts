@@ -1,5 +1,5 @@
-// Describes one moment as a graph of who waits for whom: attempts, jobs, the ready tasks of a job, and the groups of
-// attempts that use up a limit. Nodes are created on demand, so a poll visits only what its starting points wait for.
+// Describes the current state as a wait-for graph of attempts, jobs, the ready tasks of a job, and the groups of attempts
+// that exhaust a limit. Nodes are created on demand, so a poll visits only what its starting points wait for.
 
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
@@ -257,7 +257,7 @@ export class WaitsFor implements Graph<Node> {
     const own = filter === "reserved" && state.reserved.get(worker.number);
     const reserving = own && frontOf(own.open);
     if (reserving) return [this.ready(reserving)];
-    // Work that flows on the worker's CPUs does not free its GPU.
+    // Progress in work that uses the worker's CPUs does not free its GPU.
     const isLacking = ([name, amount]: Amount) =>
       (worker.total.get(name) ?? 0) - (worker.used.get(name) ?? 0) < amount;
     const scarce = job.amounts.find(
@@ -290,7 +290,7 @@ export class WaitsFor implements Graph<Node> {
   }
 }
 
-/** Work that is due and has nothing in its way should have started, whatever the reason is that it has not. */
+/** Work that is due and is blocked by nothing should have started, so it counts as stuck whatever the reason. */
 function waitingFor(waitsFor: readonly Node[], isExcused = false): NodeStatus<Node> {
   if (isExcused) return { is: "notDue", waitsFor };
   return waitsFor.length > 0 ? { waitsFor } : { is: "stuck" };
