@@ -58,10 +58,11 @@ export async function withFindings(
     return {};
   });
   const undos = [...needed, ...own];
-  // No bulk retry will take these jobs, so no other job should wait for them.
+  // No bulk retry will take an undo, a child or a job with a successor, so no other job should wait for their ordered
+  // key.
   const isInLine = !undoOf && parent === undefined && lineage.job.successor === undefined;
   const heldKey = isInLine ? orderedKeyOf(job.spec) : undefined;
-  // A decision about one of several tasks does not mean that nobody wants the others.
+  // A user's decision about one of several tasks does not mean that the other tasks are unwanted.
   const isOfAll = job.tasks === 1 || job.reason !== null || job.cancelledAfterFailure;
   return {
     ...item,

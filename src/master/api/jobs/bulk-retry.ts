@@ -138,7 +138,8 @@ async function checkAll(
     ).values();
     items.push(...plain.flatMap((item) => item ?? others.next().value ?? []));
   }
-  // Without its undos and its key, a job would seem to have none.
+  // Fail the request after a transient error. The item of that job lacks its undos and its key, so it would seem to have
+  // none.
   const failure = thisTry.failureIn(items);
   if (failure) throw failure;
   return items;
@@ -203,7 +204,10 @@ function endedStates(context: ApiContext, filter: string): Eligible["states"] {
   return namesValue(context, filter, "state", "cancelled") ? ["failed", "cancelled"] : ["failed"];
 }
 
-/** The job of such an undo may be cancelled, or otherwise not selected. */
+/**
+ * Selects the undos that keep failing. They are selected separately, because the job that such an undo reverses may be
+ * cancelled, or otherwise not match.
+ */
 function failingUndos({ master }: ApiContext): Eligible[] {
   const tasks = master.loop.peek((state) => [...state.failingUndos.keys()]);
   if (tasks.length === 0) return [];

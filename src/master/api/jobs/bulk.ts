@@ -71,7 +71,10 @@ interface Selection extends MatchRange {
 interface Selected {
   readonly fitting: readonly Match[];
   readonly note: string | undefined;
-  /** The number of the newest job that was examined, and with a limit the `upTo` and `after` for those that were not. */
+  /**
+   * `upTo` is the number of the newest job that was examined. With a limit, `next` and `after` are the `upTo` and `after`
+   * that select the remaining jobs.
+   */
   readonly upTo: number;
   readonly next: number | undefined;
   readonly after?: number | undefined;

@@ -107,7 +107,10 @@ export function securePart(master: Master, job: number, input: PartInput): Promi
   return securePayloads(master, input.payloads, { lines: input.bytes, scratch });
 }
 
-/** This is stricter than the admission of a report, so a cache hit that was refused there is not found again. */
+/**
+ * This check is stricter than the admission of a report, so that a cache hit which admission has refused is not found
+ * again.
+ */
 export function isReadable({ loop, copies, blobs }: Master, hash: string): boolean {
   if (!loop.peek((state) => state.payloads.get(hash)?.uses)) return false;
   return copies.has(hash) || blobs.isStored(hash) || blobs.readers(hash).length > 0;

@@ -54,7 +54,10 @@ export async function requireNamedOwner(
   requireOwner(bearer, (await readJob(context, job, ({ spec }) => spec, specOfRow)).by);
 }
 
-/** A retry belongs to whoever asked for it, and its inherited children do not (F2). */
+/**
+ * Whether the task has claimed this job as its child. A retry belongs to whoever requested it, but its inherited children
+ * keep their original owner (F2).
+ */
 function hasClaimed({ master }: ApiContext, { taskToken }: Bearer, job: number): boolean {
   return Boolean(
     taskToken &&

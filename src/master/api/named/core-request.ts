@@ -112,7 +112,10 @@ export function prepareMessage(
   return { request, from: each[0]?.from, endSpan: () => each.forEach((one) => one.endSpan?.()) };
 }
 
-/** A timer that a task has started may outlast it, and a task may enqueue in another cluster. */
+/**
+ * Returns undefined unless the job is running here. A timer that a task has started may outlast the task, and a task may
+ * enqueue in another cluster.
+ */
 export function runningJob({ master }: ApiContext, id: string): number | undefined {
   return master.loop.peek(({ jobs, jobNumbers }) => {
     const job = jobs.peek(jobNumbers.get(id) ?? 0);

@@ -124,7 +124,7 @@ async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): P
   const defined = context.master.loop.peek(({ definitions }) => definitions.get(task)?.task);
   const source = keysFrom?.tenant ?? defined?.keysFrom?.tenant;
   const asked = member.own?.tenant ?? (source && tenantIn(source, jsonOf(member)));
-  // It has inherited its tenant. The job of a message also does if its input lacks the field.
+  // The job has inherited its tenant from its sender. So does the job of a message whose input lacks the field.
   if (asked === undefined && tenant !== undefined) return tenant === member.senderTenant;
   if (tenant !== undefined || !source) return asked === tenant;
   const stored = await jsonIn(context, (await lineOf(context, job)) ?? "");

@@ -26,7 +26,10 @@ interface DeletedJob {
   readonly state: EndState;
 }
 
-/** A deletion can wait until it needs no key, so it leaves the rest of the room to events, cancels and new jobs. */
+/**
+ * The share of the key table that deletions may use. A deletion can wait until it needs no key, so it leaves the rest to
+ * events, cancels and new jobs.
+ */
 const deletionShare = 0.75;
 
 /**

@@ -104,7 +104,7 @@ export class BlobTerm {
     if (this.#standbys !== before) this.scan.workersChanged();
   }
 
-  /** Only a turn ends a drain, and an idle leader has none. */
+  /** Wakes the loop if a drain can finish. Only a turn ends a drain, and an idle leader takes no turns. */
   #finishDrains(): void {
     const { membership, ports } = this.locations;
     const isDue = ports.loop.peek(({ workers }) =>

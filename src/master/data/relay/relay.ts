@@ -66,7 +66,7 @@ export class Relay {
     (await this.#client)?.[Symbol.dispose]();
   }
 
-  /** Until the watch has found the folder of a stopped worker, its blobs are reported as unreadable. */
+  /** Wakes the watch immediately, because a stopped worker's blobs are reported as unreadable until its folder is found. */
   workersChanged(): void {
     this.#wake.abort();
   }

@@ -45,7 +45,7 @@ export interface StallTimer {
   stall: Stall;
   /** For how long the timer has been paused. */
   pausedMs: number;
-  /** For how long only higher priorities have been served, and one of their attempts once that is a warning. */
+  /** How long only higher priorities have been served. Once that is a warning, `overtaker` is one of their attempts. */
   overtakenMs: number;
   overtaker: Attempt | undefined;
   /** It dates from the election, and has made no progress since. */

@@ -82,7 +82,7 @@ async function timesOf(archive: Archive, { number }: JobJson, tasks: readonly Ea
 
 export async function* earlierJobs(context: ApiContext, spec: MapSpec, upTo?: number) {
   for await (const job of sameJobs(context, spec, jobStates, upTo)) {
-    // Otherwise it was stopped before it could get its results or run anything.
+    // Skip an incomplete resume, because it was stopped before it could get its results or run anything.
     if (!job.incomplete || job.spec.resumes === undefined) yield job;
   }
 }

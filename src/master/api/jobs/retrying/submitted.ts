@@ -256,7 +256,7 @@ async function* blocksOf({ archive }: Master, { number }: Run) {
   }
 }
 
-/** The submit's own client would try to upload a missing payload, which only the earlier run had. */
+/** Replaces `payload_missing`, because the submit's client would try to upload a payload that only the earlier run had. */
 async function secure(master: Master, run: Run, { payloads, steps }: Progress) {
   const hashes = [...payloads, ...steps.flatMap((copy) => copy.payloads)];
   await securePayloads(master, hashes, { scratch: run.spec.scratch }).catch((cause: unknown) => {
