@@ -174,6 +174,7 @@ export class PendingTries {
    * Takes over a `stopWaiting` unless it is for an event. An event that was never awaited may share its name with another
    * call, and a guess could return that call's value as the event. So only a step with options can be stopped.
    * @throws SkeinError `invalid`
+   */
   takeStop(stop: Call, replay: Replay): boolean {
     const { host, log, calls, status } = this.#o;
     const { name } = stop;
