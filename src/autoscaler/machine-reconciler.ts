@@ -46,7 +46,7 @@ export class MachineReconciler {
   readonly #names = new Map<number, Name>();
   /** When each name last failed. Such a name is tried last, in case the cloud refuses only this one. */
   readonly #failedAt = new Map<number, number>();
-  /** The number of consecutive machines that failed to start or to join. */
+  /** The number of consecutive failures to start or to join. Machines that fail together count once. */
   #failures = 0;
   #addAt = -Infinity;
   #trouble: PoolHeartbeat["trouble"] = null;

@@ -69,7 +69,7 @@ export class AuthCheck {
     const [to, fn] = [headers[callHeaders.to], headers[callHeaders.call]];
     if (to === undefined && fn === undefined) return this.#byRoute(target, directory);
     // The request is refused whatever its key is, so that a client that sends the key in plain text fails at its first
-    // call.
+    // call, and not only after the key has leaked.
     if (peer.scheme !== "https" && !peer.isLocal) {
       const message = "A call with Skein-To or Skein-Call from another machine must use TLS.";
       const hint = "Use `skein call` or the SDK, or HTTPS on the same port.";

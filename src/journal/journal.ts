@@ -163,7 +163,7 @@ export interface Journal extends AsyncDisposable {
   verify(from?: number): Promise<void>;
   /**
    * The highest head that any call has seen. A follower that has reached this index knows without another read that its
-   * last read was complete. Absent unless `readAfter` also returns the head.
+   * last read was complete. Absent unless every `readAfter` also observes the head.
    */
   readonly highestHead?: number;
   /**

@@ -4,7 +4,7 @@
 // A pid proves nothing, because the system reuses it. There are three proofs:
 //
 // - The process is a child that has not been reaped. `ChildProcess.kill` checks that.
-// - It has the start time (`birth`) that was recorded with its pid. Windows and a Linux without /proc report none.
+// - It has the `birth` (see below) that was recorded with its pid. Windows and a Linux without /proc report none.
 // - It belongs to a slot, by its process group or its cookie (worker/slots/common/process-tree.ts).
 //
 // Use an identity to decide which process to signal, never to conclude that one has exited. A process that
@@ -16,8 +16,8 @@ import { bootId, pidNamespace, startTime, statFields, switchesOf } from "./proc.
 export interface RecordedProcess {
   readonly pid: number;
   /**
-   * The start time, which distinguishes the process from any other with its pid: a later one, or one in another
-   * container.
+   * The boot id, the pid namespace and the start time. They distinguish the process from any other with its pid: a
+   * later one, or one in another container.
    */
   readonly birth: string;
 }

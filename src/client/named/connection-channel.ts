@@ -6,8 +6,7 @@ import type { Send } from "./tries.ts";
 
 /** The slot and the producer may be of different versions, so only add optional members to `Connection` and `Limit`. */
 export interface ConnectionRequest {
-  /** A subscriber replaces this connection. */
-  /** The field must keep this name, because other versions of Skein read and write it. */
+  /** A subscriber replaces this connection. The field must keep its name, because other versions of Skein use it. */
   line: Connection;
 }
 

@@ -134,8 +134,8 @@ function memoryForFollowUp(turn: Turn, { sender, spec, parts, alike }: FollowUp)
   }
   if (isOfLaggingHook(turn, sender)) return checkShare(turn, parts, nextStageShare);
   if (beginWait(turn, sender, spec, "task")) return full;
-  // A wait for storage may never end, but admitting the job would not help on a disk that is too full to start any
-  // task.
+  // From here on, a wait may never end, because the sender may be blocking the backlog. Storage can still refuse the
+  // job, because admitting it would not help on a disk that is too full to start any task.
   return (
     checkShare(turn, parts, limits.finishingShare) ?? checkStorage(turn, limits.smallQueueShare)
   );

@@ -104,7 +104,8 @@ function addClaim(state: State, use: KeyUse, spec: JobSettings, own: Concurrency
 }
 
 /**
- * A setting that the new job omits keeps its previous value. A retry repeats old settings, so it never raises a limit.
+ * A job without a rate keeps the previous rate, and a job with only a rate keeps the previous limit. A retry repeats old
+ * settings, so it never raises either.
  */
 function renewed(before: Limits, own: Limits, { retryOf }: JobSettings): Limits {
   if (retryOf !== null) return stricter(before, own);

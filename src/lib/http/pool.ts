@@ -366,9 +366,9 @@ function mayExposeOwnToken({ headers }: Addressed, socket: Socket): boolean {
 }
 
 /**
- * A master with --cert looks like a proxy to the client, and accepts the cluster's own token. A
- * port behind a proxy refuses that token, but only after the proxy has read it. So a request without the token first
- * determines which of the two this is (D5).
+ * A master with --cert looks like a proxy to the client, and accepts the cluster's own token. A port behind a proxy
+ * refuses that token, but only after the proxy has read it. So a request without the token first determines which of
+ * the two this is (D5).
  */
 async function ruleOutProxy(
   { origin, signal, silenceMs = probeMs }: Addressed,

@@ -142,7 +142,7 @@ class Source implements Disposable {
     })();
   }
 
-  /** Returns the last buffer only after the body has ended, because a body may verify its hash at its end. */
+  /** For the last buffer, this resolves only after the body has ended, because a body may verify its hash at its end. */
   async fill(buffer: Buffer, signal: AbortSignal | undefined): Promise<void> {
     for (let at = 0; at < buffer.length;) {
       if (!(await this.#hasMore(signal)))

@@ -99,7 +99,7 @@ export class S3Store implements ObjectStore {
     await mapLimited(keys, (key) => this.#http.delete({ key, signal }), deletesAtOnce);
   }
 
-  /** A truncated listing must fail. Otherwise the leader would record existing objects as missing. */
+  /** Yields all pages or throws. After a silently incomplete listing, the leader would record objects as missing. */
   async *#listed(what: keyof typeof listings, below: string, signal: AbortSignal | undefined) {
     const { query, root, item, next } = listings[what];
     const prefix = this.#prefix + below;
