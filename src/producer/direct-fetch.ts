@@ -19,8 +19,8 @@ export function isFetchDirect(): boolean {
 
 /**
  * Whether `fetch` is Node's own, and has not been loaded yet. Loading it takes longer than the rest of a short program.
- * The function's source reveals a replacement whenever it was made, because only Node's own `fetch` can load an internal
- * module.
+ * The function's source reveals a replacement no matter when it was installed, because only Node's own `fetch` can load
+ * an internal module.
  */
 export function isFetchUnused(): boolean {
   if (dispatcherKeys.some((key) => key in globalThis)) return false;

@@ -1,8 +1,9 @@
 // Finds the bearer of a task token in this master's own state (D12).
 //
 // - The state says which worker process runs the attempt, and so which key must have signed the task token.
-// - A task token never has more rights than the person in whose name it acts. Otherwise somebody whose tokens were
-//   revoked could continue with the task token of a service or a job that they started earlier.
+// - A task token that acts in a person's name is valid only while that person has a token that can submit jobs.
+//   Otherwise somebody whose tokens were revoked could continue with the task token of a service or a job that they
+//   started earlier.
 // - The task token of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
 // - A worker that registered with an app's token signs only scoped task tokens, which end with that token (D19).
 // - As with tokens, a task token is refused only after this master has read the journal to its end.

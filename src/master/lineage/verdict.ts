@@ -1,7 +1,7 @@
 // Decides what may happen to a lineage. Retries, deletions, cleanups, retention, dry runs and views all ask this pure
 // function. The core repeats its check of owed undos when it decides, because the lineage may have changed by then.
 //
-// - Nothing reruns while an effect is still waiting to be undone (Q19).
+// - Nothing reruns while a related undo has not succeeded (Q19).
 // - No success loses its caller's id, unless that run itself was selected for removal (A9, A10).
 // - A flow has a single chain of runs, and no outcome in it is reversed without `force` (Q26).
 

@@ -187,7 +187,10 @@ async function begin(
   return nothing;
 }
 
-/** Returns the number of jobs. An undo that becomes due after this check will run. @throws SkeinError `conflict` */
+/**
+ * Returns the number of jobs in a dry run, and otherwise 0. An undo that becomes due after this check will run. @throws
+ * SkeinError `conflict`
+ */
 async function checkJobs(master: Master, target: ErasureTarget, { undos, dryRun }: Body) {
   const { archive } = master;
   requireWholeArchive(archive, target);

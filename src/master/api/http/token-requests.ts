@@ -1,6 +1,6 @@
-// Aborts the open streams, long polls and uploads of a token, task token or browser session when it is revoked or expires
-// (D9). The client then retries, and the auth check reports the reason. Requests with the cluster's own token are not
-// tracked.
+// Aborts the open streams, long polls and uploads of a token, task token or browser session when it becomes invalid,
+// for example by a revocation, an expiry or the end of an attempt (D9). The client then retries, and the auth check
+// reports the reason. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
 import { isSessionEnded } from "../../../core/tokens/session-table.ts";

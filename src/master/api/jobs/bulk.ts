@@ -59,7 +59,7 @@ export interface Eligible {
 
 interface Candidates {
   readonly eligible: readonly Eligible[];
-  /** Filters out the jobs that no filter term can exclude. */
+  /** Removes the ineligible jobs, for conditions that filter terms cannot express. */
   readonly narrow?: (jobs: readonly Match[]) => readonly Match[] | Promise<readonly Match[]>;
 }
 

@@ -67,8 +67,8 @@ export function stateWords(state: JobState, phase?: JobPhase): string[] {
 }
 
 /**
- * The part of a filter that applies to ended jobs. Terms about open questions and phases need the state, and never match
- * an ended job.
+ * The part of a filter that applies to ended jobs. Only the state has open questions and phases. An ended job has
+ * neither, so terms on those fields are evaluated here, and match either all ended jobs or none.
  */
 export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
   const onLive = terms.filter(({ field }) => field === "asks" || field === "phase");

@@ -259,8 +259,8 @@ async function proposeResume<Answer>(
 /** Returns the id for a new job, and a test of whether an existing one was created by an earlier try (K16). */
 function authorshipOf({ master }: ApiContext, { bearer, head, idempotencyKey }: Submission) {
   const isOfCall = typeof idempotencyKey === "string" && idempotencyKey.startsWith(clientKeyPrefix);
-  // An existing job can belong to another sender only with a user's key (the job of another call) or a claim (the child
-  // of another attempt).
+  // A submit can return a job that its own call did not create only through a user's key (the job of another call) or a
+  // claim (the child of another attempt).
   const mayExist = head.key !== undefined || bearer.taskToken !== undefined;
   if (!isOfCall || !mayExist) return { id: newJobId(), isOwn: () => isOfCall };
   const creator = JSON.stringify([bearer.name, bearer.taskToken, idempotencyKey]);

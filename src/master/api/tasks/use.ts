@@ -118,8 +118,8 @@ function median(values: readonly number[]): number | undefined {
 }
 
 /**
- * Whether the measurements are representative. Failed attempts may have ended before their real work, and very short
- * tasks are measured only when they were delayed.
+ * Whether the measurements are representative. Failed attempts may have ended before their real work, and of very short
+ * tasks, only the unusually slow attempts are measured.
  */
 function isTypical(jobs: readonly JobWithSpec[]): boolean {
   const sum = (of: (job: JobWithSpec) => number) => jobs.reduce((all, job) => all + of(job), 0);

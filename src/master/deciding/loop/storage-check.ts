@@ -19,8 +19,8 @@ export class StorageCheck {
   readonly #ports: Pick<LoopPorts, "clock" | "log" | "identify">;
   readonly #state: () => State;
   /**
-   * The last batch that this process followed live. It is 0 after a start on a restored copy, where there is no leader to
-   * wait for.
+   * The last batch that this process followed live, or 0. Batches that were loaded at the start do not count, because
+   * after a start on a restored copy there is no leader to wait for.
    */
   #followed = 0;
   /** When a different storage identity was first seen after that batch. */

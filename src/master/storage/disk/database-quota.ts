@@ -254,8 +254,8 @@ export class DatabaseQuota {
   }
 
   /**
-   * Two checkpoints are kept, and a trim stops at the older one. It therefore takes two new checkpoints to free all
-   * space.
+   * Two checkpoints are kept, and a trim stops at the older one. It therefore takes two new checkpoints to free all the
+   * space that can be freed.
    */
   async #renew(historyBytes: number): Promise<void> {
     const contentBytes = this.#contentBytes;

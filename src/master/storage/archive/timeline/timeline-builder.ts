@@ -32,8 +32,7 @@ export interface JobsKnown {
 }
 
 /**
- * Each submitter has separate rate-limit windows, so that one user's flood of jobs does not hide another's from the
- * audit.
+ * Each actor has separate rate-limit windows, so that one user's flood of jobs does not hide another's from the audit.
  */
 interface Window {
   readonly kind: EventKind;
@@ -66,7 +65,7 @@ export class TimelineBuilder {
   begin({ index, wall }: Pick<AddedBatch, "index" | "wall">): void {
     this.#rows = [];
     this.#at = { index, wall };
-    // Only per-submitter windows can make the map larger than the list of kinds.
+    // Only per-actor windows can make the map larger than the list of kinds.
     if (this.#full > 0 || this.#windows.size > eventKinds.length) this.#closeWindows();
   }
 
