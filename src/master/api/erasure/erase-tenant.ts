@@ -188,8 +188,8 @@ async function begin(
 }
 
 /**
- * Returns the number of jobs in a dry run, and otherwise 0. An undo that becomes due after this check will run. @throws
- * SkeinError `conflict`
+ * Returns the number of jobs in a dry run, and otherwise 0. An undo that becomes due after this check will run.
+ * @throws SkeinError `conflict`
  */
 async function checkJobs(master: Master, target: ErasureTarget, { undos, dryRun }: Body) {
   const { archive } = master;
