@@ -37,7 +37,7 @@ export const pieceBytesMax = 256 * 1024;
 /** The largest record that a worker writes, so that a piece can always end at a record boundary. */
 export const recordBytesMax = 65 * 1024;
 const fixedBytes = 34;
-/** A rolling log drops its oldest output in this many steps, each an equal fraction of its retained size. */
+/** A rolling log drops its oldest output in steps. Each step is the log's size limit divided by this number. */
 export const rollSteps = 8;
 export const droppedText = `earlier output was dropped: a replica's log keeps its newest ${limits.logBytesMax / 2 ** 20} MiB`;
 

@@ -55,8 +55,8 @@ export function workerFiles(dataDir: string): string[] {
 }
 
 /**
- * Whether the folder holds tokens. A data directory can have any name, so it is also recognized by its files. Its
- * contents also change constantly.
+ * Whether the folder holds tokens. A data directory can have any name, so it is also recognized by its files. Such a
+ * folder is never uploaded, because it holds secrets and changes constantly.
  */
 export function holdsTokens(folder: string): boolean {
   if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;

@@ -48,7 +48,7 @@ export function memorySkein(others: MemoryJobs): Skein {
     name in own || name === "then" || typeof name === "symbol"
       ? own[name]
       : () => Promise.reject(noCluster(`use ctx.skein.${name}`));
-  // Every other member throws.
+  // Every other member is a function that rejects.
   const skein = new Proxy({}, { get }) as Skein;
   inMemory.add(skein);
   return skein;

@@ -156,8 +156,8 @@ export const placementLimits = {
    */
   limitInvitationMs: 5_000,
   /**
-   * Replaces `limitInvitationMs` while the job is replaying. After a reservation has expired, the task's other jobs get
-   * none for this long, unless one of them starts.
+   * Replaces `limitInvitationMs` while the job is replaying. If a reservation expires, similar jobs get no other until
+   * this long after it began, unless one of them starts.
    * @reached Other calls get the capacity.
    */
   limitInvitationMaxMs: 60_000,

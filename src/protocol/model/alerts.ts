@@ -28,7 +28,7 @@ export interface Alert {
   readonly loss?: number;
   /** The condition is normal for a short time, so the alert is shown only once it has persisted. */
   readonly isHiddenWhilePending?: true;
-  /** The alert concerns one task rather than the cluster, so it does not prevent a drill. */
+  /** The alert concerns one task or schedule rather than the cluster, so it does not prevent a drill. */
   readonly isOfOneTask?: true;
 
   // How it is recorded
@@ -83,8 +83,8 @@ export interface FactsOf {
     readonly firstWorker: string;
   };
   /**
-   * With `hasWorker`, all attempts of the task have failed. `job` is the last job that failed, or else the first that is
-   * waiting.
+   * With `hasWorker`, the task has a worker, but has recently had only failures. `job` is the last job that failed, or
+   * else the first that is waiting.
    */
   readonly TaskDown: { readonly hasWorker: boolean; readonly queue: string; readonly job: string };
   /** `wall` and `by` are absent if no master saw the pause. `by` is empty in a cluster without an audit. */

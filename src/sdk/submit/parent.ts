@@ -35,8 +35,8 @@ export interface Parent {
   /** Called when the task learns that a job has not succeeded. */
   readonly onFailureSeen: (job: string) => void;
   /**
-   * Returns the hash of the parent's bundle, or undefined if the task belongs to the parent's app. @throws SkeinError
-   * `unknown_task`
+   * Returns the hash of the parent's bundle, or undefined if the task belongs to the parent's app.
+   * @throws SkeinError `unknown_task`
    */
   readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
   /** Only a hosted worker has this, because its children may belong to a process that has never started (U12). */

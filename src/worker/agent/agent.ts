@@ -51,7 +51,7 @@ export interface AgentPorts {
   readonly results: ResultKeeper;
   readonly blobs?: Blobs;
   readonly resolveInput: ResolveInput;
-  /** Whether the worker's data transfers have made progress since the last call. */
+  /** Whether the worker's transfers, hashing, copying or unpacking have made progress since the last call. */
   readonly haveTransfersAdvanced?: () => boolean;
   readonly log: Log;
   readonly send: (session: SessionNumber, messages: readonly WorkerMessage[]) => void;

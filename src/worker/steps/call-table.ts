@@ -92,7 +92,7 @@ export class CallTable {
   }
 
   /**
-   * Whether an unrecorded outermost step may have been called before an outcome that was delivered before this call.
+   * Whether an outermost step may still be unrecorded although an outcome was delivered between it and this call.
    */
   mayHaveUnrecordedBefore({ settledBefore }: Call): boolean {
     this.#dropRecordedSteps();

@@ -48,8 +48,8 @@ export class PendingTries {
   /** The outermost steps with options. */
   readonly #stoppable = new Set<string>();
   /**
-   * The plain steps and invokes that were concurrent with no other call. Only old code needs them, because it uses
-   * their names as event names.
+   * The plain steps and invokes that were concurrent with no other call. This is tracked only for old code, in which a
+   * `stopWaiting` with such a name refers to an event.
    */
   readonly #lone = new Set<string>();
 

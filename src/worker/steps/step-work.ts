@@ -177,7 +177,8 @@ export class StepWork {
     if (!(call.try?.timeout && call.hasNested)) call.try?.stop();
     if (!end) return this.#giveUp(call, ending);
     if ("error" in end) return this.#threw(call, end.error);
-    // A step with `once` cannot run again, so its value is kept even though one of its nested calls was invalid.
+    // A step with `once` cannot run again, so its value is kept even if its function has made an invalid or refused
+    // call.
     if (call.hasInvalidCall && !call.policy?.once)
       return this.#threw(call, this.#o.status.failure?.error);
     return this.#returned(call, end.value);

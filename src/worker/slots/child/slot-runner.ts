@@ -185,8 +185,7 @@ export class Runner implements AttemptHost {
   begin(attempt: RunnerAttempt): void {
     this.enter(phase.run);
     attempt.startedAt = performance.now();
-    // Only a command's child processes are measured, and none has run since the attempt's start, so it needs no new
-    // reading.
+    // A command needs no new reading: only its processes are measured, and none has run since the attempt's start.
     if (!this.#runsCommands) this.#meter.read(attempt.startedAt);
   }
 

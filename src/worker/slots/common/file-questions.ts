@@ -28,8 +28,8 @@ export interface Questions {
   /** Keeps the result out of the cache. Nobody waits for the answer. */
   readonly uncacheable: { readonly why: UnstoredReason };
   /**
-   * With `bytes`, the slot waits for that much disk space, and the response comes after a pause. With `stall`, this is
-   * a notification, and the slot does not wait for the response.
+   * With `bytes`, the disk has no space for that many bytes, and the response comes after a pause. With `stall`, this
+   * is a notification, and the slot does not wait for the response.
    */
   readonly wait: { readonly bytes?: number; readonly stall?: Stall | null };
   /** The attempt continues after a sleep, so its timeouts start again. Nobody waits for the answer. */

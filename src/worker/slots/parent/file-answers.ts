@@ -240,7 +240,8 @@ export class FileAnswers {
   }
 
   /**
-   * Waits for disk space, unless the task itself occupies most of the disk, in which case waiting would never free any.
+   * Pauses while the disk is full. Throws `no_room` if the task needs more than half of the disk, because it is then
+   * the cause, and waiting would never free space.
    */
   async #wait(
     entry: SentAttempt,

@@ -1,6 +1,6 @@
 // Tracks a slot's result uploads. Cancelling an attempt aborts its upload. Otherwise the attempt would hold the
-// worker's resources for as long as no master can store the result. The upload of a command's files is aborted only if
-// the leader cannot store them.
+// worker's resources for as long as no master can store the result. The upload of a command's files is aborted only
+// while they cannot be stored.
 
 import { endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
