@@ -21,7 +21,7 @@ export const overviewSchema = z.object({
   term: z.int(),
   /** The master that responded. */
   master: z.string(),
-  /** Another master leads, and only that one can judge the cluster's health. */
+  /** Set if the responding master is a standby. Only the leader can assess the cluster's health. */
   standby: z.literal(true).optional(),
   /** Tasks finished per second, over the last five seconds. */
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
@@ -114,7 +114,7 @@ export const seriesSchema = lazyObject(() => ({
   /** The remaining columns are sampled at each point. */
   waiting: z.array(z.int()),
   assigned: z.array(z.int()),
-  /** Parts of `waiting`. Only the ready tasks are a backlog. */
+  /** A breakdown of `waiting`. Only the ready tasks count as a backlog. */
   ready: z.array(z.int()),
   delayed: z.array(z.int()),
   suspended: z.array(z.int()),
@@ -172,7 +172,7 @@ export const gridSchema = lazyObject(() => ({
   states: z.string(),
   /** The cells with a held task, if there are any. `states` counts such a task as `backoff`. */
   asking: z.array(z.int()).optional(),
-  /** The same for suspended and parked tasks. */
+  /** Like `asking`, for suspended and parked tasks. */
   suspended: z.array(z.int()).optional(),
   parked: z.array(z.int()).optional(),
 }));

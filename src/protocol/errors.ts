@@ -436,9 +436,9 @@ export interface ErrorDetails {
   readonly laterSteps?: readonly string[];
   /** With `conflict` from a retry: the same request with `force` accepts the risks that the message names. */
   readonly needsForce?: true;
-  /** In the response to a batch whose jobs were all rejected: the item of each. */
+  /** In the response to a batch whose jobs were all rejected: the response item for each job. */
   readonly items?: readonly unknown[];
-  /** In the response to an event that its job will never read. */
+  /** Set in the response to an event that its job will never read. */
   readonly outcome?: "late";
   /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;

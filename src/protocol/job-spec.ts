@@ -172,7 +172,7 @@ export const jobSpecSchema = z.strictObject({
   queue: name.default("default"),
   /** Higher priorities run first within a queue. */
   priority: z.int().min(-priorityMax).max(priorityMax).default(0),
-  /** The amounts of one attempt, in thousandths, and the labels of its worker. */
+  /** The resources that one attempt needs, in thousandths, and the labels that select its worker. */
   needs: needsSchema.default({ amounts: { cpu: 1000 }, required: {}, preferred: {} }),
   /** In milliseconds. 0 means no limit. */
   timeouts: z
@@ -226,13 +226,13 @@ export const jobSpecSchema = z.strictObject({
   uniqueScope: z.enum(uniqueScopes).optional(),
   /** What happens while an earlier job with the same `unique` name has not ended. */
   overlap: z.enum(overlaps).optional(),
-  /** With `unique`: the longest that new jobs can postpone a run, counted from the first of them. */
+  /** With `unique`: the maximum time for which new jobs can postpone a run, counted from the first of those jobs. */
   delayMaxMs: milliseconds.optional(),
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
   /** Up to this many attempts of a function run concurrently in one process, which `needs` then describes. */
   perSlot: z.int().min(2, "at least 2; omit it for 1").max(limits.perSlotMax).optional(),
-  /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
+  /** The tenants of one queue and priority are served round-robin. A child inherits the tenant of its parent. */
   tenant: z.string().min(1).max(callerIdCharsMax).optional(),
   /** The layers that a worker prepares, once, before it runs a task. */
   environment: environmentSchema.optional(),
@@ -242,7 +242,10 @@ export const jobSpecSchema = z.strictObject({
   undo: z.boolean().optional(),
   /** The retry policy of the undo. Without it, the undo has the task's. */
   undoRetry: undoRetrySchema.optional(),
-  /** Replaces `tenant` or `concurrency.key` with the prefix and a top-level field of the inputs, which must agree. */
+  /**
+   * Replaces `tenant` or `concurrency.key` with the prefix and a top-level field of the inputs. All inputs must have
+   * the same value in that field.
+   */
   keysFrom: z.strictObject({ tenant: keySourceSchema, key: keySourceSchema }).partial().optional(),
   /** The limits that each attempt takes when it starts. */
   uses: taskUsesSchema.optional(),

@@ -45,7 +45,7 @@ const partBytesMax = unsplitJsonBytesMax + 1_000;
 export interface LogRecord {
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
-  /** The step that printed it, if that is known. The results of a search do not say. */
+  /** The step that printed it, if that is known. It is absent in search results. */
   readonly step?: string | undefined;
 }
 

@@ -37,7 +37,7 @@ export const jobCountsSchema = lazyObject(() => ({
 export type JobCountsView = z.infer<typeof jobCountsSchema>;
 
 export const jobErrorsSchema = lazyObject(() => ({
-  /** The 100 largest, in descending order. */
+  /** The 100 largest groups, in descending order. */
   groups: z.array(
     jobFailureSchema.omit({ task: true }).extend({
       count: z.int(),

@@ -142,7 +142,7 @@ export const jobSchema = z.object({
   /** For a job that is `ready`: the limits in its `uses` that it is waiting for. */
   limits: z.array(z.string()).optional(),
   unique: z.string().optional(),
-  /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
+  /** The maximum total delay of its debounce. `delayMs` is capped at the part of that delay that remained. */
   delayMaxMs: z.int().optional(),
   tenant: z.string().optional(),
   /** The field of the input that the tenant came from, if it was not given. */
@@ -162,9 +162,12 @@ export const jobSchema = z.object({
     .optional(),
   /** The memory that each attempt gets, once `retry.memoryMax` has raised it. */
   memoryRaisedMiB: z.number().optional(),
-  /** The successes of a job with `cache`. `unstored` of the computed ones cannot be reused. */
+  /** The successes of a job with `cache`. `unstored` counts the computed results that cannot be reused. */
   cache: z.object({ reused: z.int(), computed: z.int(), unstored: z.int() }).optional(),
-  /** With `?kept=true`: the stored files of attempts that did not succeed. `stopping` attempts may still add theirs. */
+  /**
+   * With `?kept=true`: the stored files of attempts that did not succeed. `stopping` counts the attempts that may still
+   * add files.
+   */
   kept: z
     .object({
       attempts: z.array(
@@ -356,13 +359,16 @@ export const workerSchema = lazyObject(() => ({
   /** Absent if it accepts jobs of every queue and priority. */
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
-  /** Only a hosted worker has these, in place of amounts: its concurrency for each queue or task, and its use. */
+  /**
+   * Only for a hosted worker, which has no resource amounts: its concurrency limit for each queue or task, and how much
+   * of it is in use.
+   */
   places: z.array(permitsSchema).optional(),
   amounts: z.record(z.string(), z.number()),
-  /** The names of the amounts that it assigns as devices. */
+  /** The names of the individual devices that it assigns, by resource. */
   devices: devicesSchema.optional(),
   used: z.record(z.string(), z.number()),
-  /** What its slots actually use, while `used` is what tasks have reserved. Only the leader knows it. */
+  /** What its slots actually use, whereas `used` is what tasks have reserved. Only the leader knows it. */
   measured: measuredSchema.optional(),
   assigned: z.int(),
   ahead: z.int(),
@@ -416,7 +422,7 @@ export const queueSchema = lazyObject(() => ({
   queuedMax: z.int(),
   /** Jobs are deleted this long after they finish. Absent if only the archive's limits apply. */
   keepMs: z.int().optional(),
-  /** The same for failed jobs. Absent if they follow `keepMs`. */
+  /** Like `keepMs`, for failed jobs. Absent if `keepMs` applies to them too. */
   keepFailedMs: z.int().optional(),
   /** How long due work may go without progress before the status is bad. Absent for the default, ten minutes. */
   stallAfterMs: z.int().optional(),
@@ -430,7 +436,7 @@ export const queueSchema = lazyObject(() => ({
   asleep: z.int().optional(),
   jobs: z.int(),
   phases: workSchema,
-  /** Only in the response to a pause: nobody uses the queue, so its name may be misspelled. */
+  /** Only in the response to a pause: a warning that the queue is not in use, so its name may be misspelled. */
   warning: z.string().optional(),
 }));
 export type QueueView = z.infer<typeof queueSchema>;

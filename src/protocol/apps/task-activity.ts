@@ -64,10 +64,13 @@ const taskSchema = lazyObject(() => ({
 export type TaskActivity = z.infer<typeof taskSchema>;
 
 export const appActivitySchema = lazyObject(() => ({
-  /** The wall-clock time at which the first time bucket begins, in ms. The last one is not over yet. */
+  /** The wall-clock time at which the first time bucket begins, in ms. The last bucket is still incomplete. */
   from: z.number(),
   stepMs: z.int(),
-  /** The time to divide by for a rate. It is shorter than the span if the first app was deployed during it. */
+  /**
+   * The duration by which to divide a count to get a rate. It is shorter than the requested time range if the first app
+   * was deployed during that range.
+   */
   coveredMs: z.int(),
   /** Worst first: failing tasks, and then by failed attempts, retrying jobs, deferrals, backlog and rate. */
   items: z.array(taskSchema),

@@ -25,7 +25,7 @@ export const slotUseSchema = z.object({
 
 export const jobUseSchema = lazyObject(() => ({
   reserved: amounts,
-  /** Set if hosted workers handle its task and nothing was measured. They reserve nothing either. */
+  /** Set if hosted workers handle its task and nothing was measured. Hosted workers do not reserve resources either. */
   hosted: z.literal(true).optional(),
   /** For a named task: the number of recent jobs that the figures are based on. */
   jobs: z.int().optional(),

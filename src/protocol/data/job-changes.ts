@@ -29,7 +29,7 @@ export type JobChange =
   | { readonly kind: "job"; readonly job: FollowedJob }
   /** Remove the job. */
   | { readonly kind: "deleted"; readonly jobId: string }
-  /** Remove all jobs. Those that still exist follow. */
+  /** Remove all jobs. The jobs that still exist are then sent again. */
   | { readonly kind: "reset" }
   /** The list is complete, after the start or a reconnect. */
   | { readonly kind: "synced" };

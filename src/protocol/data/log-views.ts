@@ -18,7 +18,7 @@ export const logLineSchema = lazyObject(() => ({
 
 export const jobLogsSchema = lazyObject(() => ({
   items: z.array(logLineSchema),
-  /** More may follow even if `items` is short or empty, because each request scans a limited amount. */
+  /** More lines may follow even if `items` is short or empty, because each request scans a limited amount. */
   nextCursor: z.string().nullable(),
   /** The end of the scan. When `nextCursor` is null, pass this to get new lines, however late they arrive. */
   cursor: z.string(),

@@ -53,7 +53,7 @@ export type HookView = z.infer<typeof hookSchema>;
 const changedSchema = lazyObject(() => ({
   ...hookSchema.shape,
   changed: z.boolean(),
-  /** Only when a hook is set: nobody uses a task in `for`, so its name may be misspelled. */
+  /** Only when a hook is set: a warning that a task in `for` is not in use, so its name may be misspelled. */
   warning: z.string().optional(),
 }));
 export type HookChangedView = z.infer<typeof changedSchema>;

@@ -21,8 +21,8 @@ export const apiLimits = {
   /**
    * Maximum number of named tasks that have figures in one time bucket of a chart, or whose recent jobs are
    * remembered. This bounds their space in the archive.
-   * @reached Further tasks are not counted in that bucket, and the page says so. The recent jobs of the idlest task are
-   * forgotten.
+   * @reached Further tasks are not counted in that bucket, and the page says so. The recent jobs of the least recently
+   * active task are forgotten.
    * @user
    */
   activeTasksMax: 1_000,

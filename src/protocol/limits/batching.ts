@@ -25,8 +25,8 @@ export const batchingLimits = {
    */
   batchInputBytesMax: 32 * mib,
   /**
-   * Maximum size of the order for one batch, which has its labels and the inputs that are not stored separately. It
-   * travels in one frame.
+   * Maximum size of the message that assigns one batch to a worker. It contains the labels and the inline inputs, and
+   * is sent in one frame.
    * @reached The batch starts with fewer inputs.
    * @user
    */

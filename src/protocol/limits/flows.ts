@@ -84,14 +84,15 @@ export const flowLimits = {
    */
   retryWaitMs: 8_000,
   /**
-   * Maximum total size of a task's inline values, errors and events. Of a value that is stored separately, only the
-   * reference counts, which has about 100 bytes. An undo has no such limit.
+   * Maximum total size of a task's inline values, errors and events. For a value that is stored separately, only its
+   * reference of about 100 bytes counts. An undo has no such limit.
    * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` raises the job's limit by this size.
    * @user
    */
   stepBytesMax: 16 * mib,
   /**
-   * Maximum total size of the inline values, errors and events of a task or an undo until that upgrade is complete.
+   * Maximum total size of the inline values, errors and events of a task or an undo until an upgrade from 0.11.0 is
+   * complete.
    * @reached The job waits without using an attempt, and continues after the upgrade.
    * @user
    */
@@ -104,7 +105,8 @@ export const flowLimits = {
   /**
    * Maximum size of a task's record of the jobs that it has enqueued, which is enough for about 15,000 jobs. It counts
    * toward `stepBytesMax`.
-   * @reached If the task is retried, it finds a further job only while that job is retained, and otherwise enqueues it again.
+   * @reached Further jobs are not recorded. A retry of the task finds such a job only while it is retained, and
+   * otherwise enqueues it again.
    * @user
    */
   enqueueReceiptBytesMax: 512 * kib,

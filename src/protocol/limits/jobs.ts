@@ -145,7 +145,7 @@ export const jobLimits = {
   tasksPerJobMax: 10_000_000,
   /**
    * Upper bound on the state limit, which is the estimated memory use of the cluster state at which new jobs are
-   * rejected. Of a waiting job that is on disk, only its index entries count. The memory and the heap of the smallest
+   * rejected. For a waiting job that is on disk, only its index entries count. The memory and the heap of the smallest
    * master may set a lower limit.
    * @reached `overloaded`; retry in 5 s. A queue with a small backlog can still use `smallQueueShare`.
    * @user
@@ -178,8 +178,8 @@ export const jobLimits = {
    */
   delayedShare: 0.8,
   /**
-   * Fraction of the state limit for what follows from accepted work: jobs from running tasks, parts of open jobs, named
-   * values, and events that no task waits for yet.
+   * Fraction of the state limit up to which additions to accepted work are admitted: jobs from running tasks, parts of
+   * open jobs, named values, and events that no task waits for yet.
    * @reached `overloaded`; retry in 5 s. A task waits for room.
    * @user
    */
@@ -187,41 +187,43 @@ export const jobLimits = {
   /**
    * Fraction of the state limit up to which the backlog of a queue or a task counts as small. Each of its jobs counts
    * as about 1,800 bytes plus the size of the new job's input, even if it is on disk.
-   * @reached Its jobs cannot use `smallQueueShare`, and a task that adds to it waits from `followUpShare` on.
+   * @reached Its jobs cannot use `smallQueueShare`, and a task that adds to it waits once the state exceeds
+   * `followUpShare`.
    * @user
    */
   smallBacklogShare: 0.025,
   /**
-   * Fraction of the state limit for a queue with a small backlog, so that the backlogs of other queues do not lock it
-   * out. It applies only while other queues have unfinished jobs.
+   * Fraction of the state limit up to which a queue with a small backlog still accepts jobs, so that the backlogs of
+   * other queues do not lock it out. It applies only while other queues have unfinished jobs.
    * @reached `overloaded`; retry in 5 s.
    * @user
    */
   smallQueueShare: 1.2,
   /**
    * Fraction of the state limit above which started jobs are finished first, because they take more memory.
-   * @reached First attempts wait while many jobs in memory back off, or while a hook is far behind. Suspended tasks
-   * wake later while many woken ones are queued or parked.
+   * @reached First attempts wait while many jobs in memory back off, or while a hook is far behind. Waking suspended
+   * tasks is postponed while many woken tasks are queued or parked.
    * @user
    */
   throttleShare: 1.25,
   /**
-   * Fraction of the state limit for the jobs that accepted work needs in order to finish: those of hooks, and those that a
-   * task adds to a large backlog which it holds up, such as its own. A task that adds to a small backlog can continue
-   * halfway to `acceptedShare`, and beyond that while a named task has fewer than `reservedJobs`.
+   * Fraction of the state limit up to which jobs are admitted that accepted work needs in order to finish. These are
+   * the jobs of hooks, and the jobs that a task adds to a large backlog that is waiting for that task, such as its own
+   * backlog. For a small backlog, the limit is halfway between this share and `acceptedShare`. It does not apply to a
+   * named task with fewer than `reservedJobs` unfinished jobs.
    * @reached The hook or the task waits for room. So does a parent, while many similar children are ready.
    * @user
    */
   finishingShare: 1.5,
   /**
-   * Number of unfinished jobs of one app's task that running tasks can enqueue however full memory is. Undos can fill it
-   * beyond any share, and may need another job in order to end.
+   * Number of unfinished jobs of one app's task that running tasks can enqueue regardless of memory use. Undos can fill
+   * the memory beyond every share of the state limit, and may need another job in order to finish.
    * @reached The shares of the state limit apply.
    * @user
    */
   reservedJobs: 100,
   /**
-   * Fraction of the state limit for the children, waits and checkpoints of running tasks.
+   * Fraction of the state limit up to which the children, waits and checkpoints of running tasks are accepted.
    * @reached `too_large`.
    * @user
    */
@@ -238,7 +240,7 @@ export const jobLimits = {
    */
   bodiesShare: 0.1,
   /**
-   * Fraction of a master's memory that requests may take once they are parsed, by an estimate from their bytes. It is
+   * Fraction of a master's memory that requests may use once they are parsed, as estimated from their raw bytes. It is
    * also at most 40% of V8's heap limit. With 512 MiB, that is about 1.5 million empty objects.
    * @reached `too_large`, or `overloaded` if the request would fit alone. Send fewer values, or give the masters more memory.
    * @user
@@ -363,7 +365,7 @@ export const jobLimits = {
    */
   valuesPageJobsMax: 100,
   /**
-   * Maximum size of such a page, as JSON.
+   * Maximum size of a page of jobs that includes inputs and results, as JSON.
    * @reached The page ends, and has a cursor for the next. It always has at least one job.
    * @user
    */
@@ -442,10 +444,10 @@ export const jobLimits = {
    */
   erasuresMax: 10_000,
   /**
-   * Fraction of the state limit that the stored keys of requests may take. Once they take a quarter of that, the keys
-   * of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
-   * @reached A request that must store a key is rejected with `overloaded`; retry in 5 s. Events and cancels have a
-   * tenth more room.
+   * Fraction of the state limit that the stored keys of requests may take. Once they use a quarter of this share, the
+   * keys of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
+   * @reached A request that must store a key is rejected with `overloaded`; retry in 5 s. Events and cancels may exceed
+   * the share by 10%.
    * @user
    */
   requestKeyShare: 0.25,

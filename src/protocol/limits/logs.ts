@@ -105,8 +105,8 @@ export const logLimits = {
    */
   taskStreamsMax: 3_000,
   /**
-   * Maximum number of those streams that one standby forwards to the leader. A stream may stay open for days, so
-   * streams must leave room for other requests.
+   * Maximum number of the streams under `taskStreamsMax` that one standby forwards to the leader. A stream may stay
+   * open for days, so streams must leave room for other requests.
    * @reached `unreachable`. Connect to another master.
    * @user
    */

@@ -140,9 +140,9 @@ export const triggerLimits = {
    */
   topicsMax: 1_000,
   /**
-   * Maximum number of subscribers per topic, because one batch holds all jobs of a message. As many former subscribers
-   * are remembered, so that their jobs still prevent duplicates.
-   * @reached A worker that would add another one is refused. Let one subscriber enqueue the further jobs.
+   * Maximum number of subscribers per topic, because one batch holds all jobs of a message. The same number of former
+   * subscribers is remembered, so that their jobs still prevent duplicates.
+   * @reached A worker that would add another one is refused. Let one subscriber enqueue the additional jobs.
    * @user
    */
   subscribersMax: 100,

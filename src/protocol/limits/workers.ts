@@ -249,7 +249,8 @@ export const workerLimits = {
   /**
    * Maximum size of the output of `ctx.log` and `ctx.emit` that a hosted worker keeps in memory, including some
    * overhead for each record.
-   * @reached The oldest output is dropped, up to the first emitted value that no master has. The log reports any gap.
+   * @reached The oldest output is dropped, up to the first emitted value that has not been pushed to a master. The log
+   * reports any gap.
    * @user
    */
   hostedLogBytesMax: 4 * mib,

@@ -37,7 +37,7 @@ export type IncidentView = z.infer<typeof incidentSchema>;
 const reportSchema = lazyObject(() => ({
   since: z.string(),
   until: z.string(),
-  /** The first line: what the history shows. */
+  /** The report's first line, which summarizes what the history shows. */
   text: z.string(),
   findings: z.array(findingSchema),
   /** What to do. `command` is null for advice. */

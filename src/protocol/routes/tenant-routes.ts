@@ -25,7 +25,7 @@ const erasureSchema = lazyObject(() => ({
     description:
       "When the last copy in logs, history, snapshots, checkpoints and the store's trash expires. Backups are not covered. It is null until the erasure is done, and if `copiesKept` is set.",
   }),
-  /** Why some copies have no time of expiry. */
+  /** The reason that some copies have no expiry time. */
   copiesKept: z.string().optional(),
 }));
 export type ErasureView = z.infer<typeof erasureSchema>;
