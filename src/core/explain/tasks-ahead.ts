@@ -164,7 +164,7 @@ class Walk {
     onJob: (other: Position) => void,
   ): void {
     const visitJob = (other: Position) => other.number !== this.#job.number && onJob(other);
-    // Of a batch's wait queue, only the first job appears in the other wait queues, so visit the rest from there.
+    // The other wait queues contain only the first job of a batch's wait queue, so the rest are reached through that job.
     const visitOther = (other: Position) => {
       const batched = this.#byBatchFront.get(other.number);
       return batched ? visitWhile(batched, isAhead, visitJob) : visitJob(other);

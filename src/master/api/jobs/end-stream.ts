@@ -119,7 +119,10 @@ export class EndStream {
     );
   }
 
-  /** Writes the record from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
+  /**
+   * Writes the record that `read` returns, once the job has ended, or immediately if the job is not in the state.
+   * As with `follow`, the state must be durable, or the job retired.
+   */
   followResult(
     wait: NamedWait,
     number: number | undefined,
