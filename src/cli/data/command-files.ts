@@ -34,6 +34,9 @@ export interface SentFiles {
   readonly mentioned: readonly string[];
 }
 
+/** One of the job's files is the layout of the others. */
+const sentMax = limits.commandFilesMax - 1;
+
 /** With `shared`, the tasks on a worker read one copy of each --in. */
 export async function sendFiles(
   cli: Cli,
@@ -44,9 +47,9 @@ export async function sendFiles(
   // A mistyped path should be noticed before a long upload or a long run.
   const project = await checkDir({ in: named, dir, exclude });
   const paths = named.filter((path) => !project?.included.includes(path));
-  if (paths.length + (dir === undefined ? 0 : 1) > limits.commandFilesMax)
+  if (paths.length + (dir === undefined ? 0 : 1) > sentMax)
     throw usageError(
-      `A command accepts at most ${limits.commandFilesMax} files.`,
+      `A command accepts at most ${sentMax} files.`,
       "Send their directory instead.",
     );
   // A worker would give a path that is named twice a second name.
@@ -73,7 +76,7 @@ export async function sendFiles(
     const file = { ...stored, ...(executable && { executable }), ...(shared && { shared }) };
     sent.push({ file, times, mode: mode === 0o755 ? undefined : mode });
   }
-  const files = [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer, cli))];
+  const files = [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer))];
   return { files, mentioned: search.found };
 }
 
@@ -97,18 +100,8 @@ interface Sent {
   readonly mode?: number | undefined;
 }
 
-async function sendLayout(
-  sent: readonly Sent[],
-  transfer: Transfer,
-  cli: Cli,
-): Promise<CommandFile[]> {
+async function sendLayout(sent: readonly Sent[], transfer: Transfer): Promise<CommandFile[]> {
   if (sent.length < 2 && sent[0]?.mode === undefined) return [];
-  if (sent.length === limits.commandFilesMax) {
-    cli.say(
-      "With this many files, modes and the order of modification times are not preserved. Send their directory to preserve both.",
-    );
-    return [];
-  }
   const all = timeline(sent.flatMap(({ times }) => times));
   const layout = sent.map(({ mode, times }): SentFile => ({
     mode,

@@ -11,6 +11,7 @@ import type { MapInputs } from "../inputs/inputs.ts";
 import { isRow, iterate } from "../inputs/placeholders.ts";
 import { comesWithJob } from "../inputs/shared-files.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
 import type { FileFlags } from "./command-files.ts";
 import { Transfer } from "./transfer.ts";
 
@@ -22,21 +23,14 @@ export function sendInputs(
   cli: Cli,
   client: Client,
   { items, size, files = [], isLive }: MapInputs,
-  flags: FileFlags,
+  flags: FileFlags & { readonly input?: readonly string[] },
 ): MapInputs {
   for (const file of files) {
     accessSync(file.path, constants.R_OK);
     checkFileName(file.name);
     comesWithJob(file, flags);
   }
-  const kept = files.find(({ name }) =>
-    name.split("/").some((part) => flags.exclude?.includes(part)),
-  );
-  if (kept) {
-    cli.say(
-      `--exclude does not remove inputs, so ${quoted(kept.name)} is sent. To omit such inputs, narrow --input.`,
-    );
-  }
+  checkNotExcluded(files, flags.exclude, flags.input);
   async function* sent() {
     using transfer = new Transfer(cli, client);
     const put = async (file: InputFile) => {
@@ -66,6 +60,22 @@ export function sendInputs(
     yield* storedInOrder(items, store, isLive);
   }
   return { items: sent(), size };
+}
+
+/** A pattern may spell an excluded name on purpose, as in `--dir . --exclude data --input 'data/*'`. */
+function checkNotExcluded(
+  files: readonly InputFile[],
+  excluded: readonly string[] = [],
+  patterns: readonly string[] = [],
+): void {
+  const spelled = new Set(patterns.flatMap((pattern) => pattern.split(/[\\/{},]/)));
+  const unwanted = new Set(excluded).difference(spelled);
+  const found = files.find(({ name }) => name.split("/").some((part) => unwanted.has(part)));
+  if (!found) return;
+  throw usageError(
+    `--input matches ${quoted(found.name)}, which --exclude says not to send.`,
+    "To omit it, narrow --input. To send it, spell the excluded name in --input.",
+  );
 }
 
 async function* storedInOrder(

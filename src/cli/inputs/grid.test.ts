@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { commandArguments } from "../../values/command-input.ts";
+import { run } from "../fakes.fixture.ts";
 import { crossed, parseGrid } from "./grid.ts";
 import type { MapInputs } from "./inputs.ts";
 import { fillCommand } from "./placeholders.ts";
@@ -60,4 +61,14 @@ test.each([
   [["id=1"], 'already have "id"'],
 ])("the grid %j is refused", async (words, message) => {
   await expect(rowsOf(words, true, { items: [{ id: 1 }], size: 1 })).rejects.toThrow(message);
+});
+
+test.each(["[1,2,3]", "(a, b)", "{a,b}", "1 2 3"])("the list %s is refused", async (list) => {
+  const stderr = expect.stringContaining("only commas");
+  const ended = await run(`map --dry-run --grid 'n=${list}' -- x`);
+  expect(ended).toEqual({ code: 2, stdout: "", stderr });
+});
+
+test("a value may have brackets if its commas are escaped", async () => {
+  expect(await rowsOf(["n=(1\\,2),(3)"])).toEqual([{ n: "(1,2)" }, { n: "(3)" }]);
 });

@@ -84,6 +84,15 @@ test.for(["enqueue ship", "job send 4f2a paid"])(
   },
 );
 
+test.for(["enqueue ship", "job send 4f2a paid"])(
+  "skein %s refuses an argument that was not UTF-8, and accepts the escaped replacement character",
+  async (command) => {
+    const said = expect.stringContaining("not valid UTF-8");
+    expect(await skein(`${command} 'K\ufffdln'`)).toEqual({ code: 2, said, body: undefined });
+    expect((await skein(`${command} '"K\\ufffdln"'`)).body).toContain("K\ufffdln");
+  },
+);
+
 test("a token file may be in UTF-16, as PowerShell writes it", async () => {
   const file = join(folder, "token");
   writeFileSync(file, Buffer.from("\ufeffsecret\r\n", "utf16le"));

@@ -34,7 +34,12 @@ export async function functionInput(word: string, cli: Cli, encoding?: string): 
 /** Text that is not JSON is a string, unless it looks like JSON whose quotes the shell has taken. */
 export function oneInput(text: string, options: Omit<JsonOptions, "name">): unknown {
   // Node decodes arguments as UTF-8, and `"$(cat FILE)"` passes on a file's bytes and byte order mark.
-  if (text.includes("\ufffd")) options.say("The input has U+FFFD in place of non-UTF-8 bytes.");
+  if (text.includes("\ufffd")) {
+    throw usageError(
+      "The input is not valid UTF-8, or contains the replacement character U+FFFD.",
+      "Convert it with iconv. If you mean that character, write \\ufffd in a JSON string.",
+    );
+  }
   const hint = `Put it in single quotes, and its keys in double quotes: '{"width": 640}'.`;
   return parseInput(text.replace(/^\ufeff/, ""), options, () => usageError(`${notJson}.`, hint));
 }

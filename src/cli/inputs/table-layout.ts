@@ -131,11 +131,12 @@ function withNamedHeader(readings: readonly Reading[], named: readonly string[],
   const { csv, rows, titles } = only;
   const filled = (row: readonly string[] = []) => row.filter((cell) => cell !== "").length;
   const full = rows.slice(0, titles).filter((row) => filled(row) >= filled(rows[titles]));
-  // `sort` moves a header among the rows.
-  if (full.filter(([first]) => !first?.startsWith("#")).length <= 1) return { csv, titles };
+  // `sort` moves a header among the rows. Only a title above a single column cannot be narrower than its table.
+  const fullMax = filled(rows[titles]) === 1 ? 1 : 0;
+  if (full.filter(([first]) => !first?.startsWith("#")).length <= fullMax) return { csv, titles };
   throw usageError(
-    `${name} has rows above its header that look like inputs.`,
-    "Move the header to the top, or remove those rows.",
+    `${name} has a row above its header that could be an input.`,
+    'Move the header to the top. If that row is a title, remove it or begin it with "#".',
   );
 }
 

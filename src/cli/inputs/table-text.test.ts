@@ -13,7 +13,7 @@ test.each([
   ["no header", "1,2\n3,4\n", "--no-header -- x {1} {2}"],
   ["a header in another letter case", "A,B\n1,2\n3,4\n", "-- x {a} {b/}"],
   ["titles and blank rows", "Sales, 2026\n\n;\n# draft\na;b\n1;2\n3;4\n", "-- x {a} {b}"],
-  ["a title as wide as the table", "Sales,2026\na,b\n1,2\n3,4\n", "-- x {a} {b}"],
+  ["a title that is narrower than the table", "Sales,2026\na,b,c\n1,2,x\n3,4,y\n", "-- x {a} {b}"],
   ["a section of a sample sheet", "[Header],\nDate,\n[Data],\na,b\n1,2\n3,4\n", "-- x {a} {b}"],
   ["a comma in its header", "a;b;c, d\n1;2;0,5\n3;4;1,5\n", "-- x {a} {b}"],
   ["commas between tabs", "1\t2\ta,b\n3\t4\tc,d\n", "--no-header -- x {1} {2}"],
@@ -38,7 +38,8 @@ test.each([
   ["a,b\n1,2\n", "-- x {a} {city}", '{city} names no input or column. fix The columns are "a"'],
   ["Title\n\na,b\n1,2\n", "-- x {a} {city}", "{city} names no input or column"],
   ["ab,AB\n1,2\n", "-- x {Ab}", "{Ab} names no input or column"],
-  ["1,2\n3,4\na,b\n5,6\n", "-- x {a}", "rows above its header"],
+  ["1,2\na,b\n5,6\n", "-- x {a}", "above its header"],
+  ["1\n3\na\n5\n", "-- x {a}", "above its header"],
   ["a,b\n1,2\na,b\n3,4\n", "-- x {a}", "Line 3 of stdin repeats the header"],
   ['a,b\n1,2\n\ufeff"B",A\n3,4\n', "-- x {a}", "Line 3 of stdin repeats the header"],
   ["a\tb\n1\t2\n3", "-- x {a}", "Line 3 of stdin has 1 cell"],
@@ -54,6 +55,13 @@ test.each([
 ])("%j with %s is refused before any row runs", async (table, flags, why) => {
   const stderr = expect.stringContaining(why);
   expect(await map(table, `--rows - ${flags}`)).toEqual({ code: 2, stdout: "", stderr });
+});
+
+test("a single cell above the header of a single column is a title", async () => {
+  expect(await map("Sales\na\n1\n", "--rows - -- x {a}")).toMatchObject({
+    code: 0,
+    stdout: "x 1\n",
+  });
 });
 
 test.each([

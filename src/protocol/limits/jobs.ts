@@ -90,8 +90,8 @@ export const jobLimits = {
    */
   argumentCharsMax: 65_536,
   /**
-   * Maximum number of files and directories passed with `--in`. They are listed in the job's spec, and a directory
-   * counts as one.
+   * Maximum number of files and directories in a command's spec. A directory counts as one, and one is reserved for
+   * metadata, so `--in` accepts 255.
    * @reached `invalid`.
    * @user
    */

@@ -103,8 +103,6 @@ test("a file elsewhere is named from the fixed part of its pattern, and stays a 
   const at = await folderWith({ "a/x": "1" });
   const said = async (line: string) => (await skein(`map --input ${line}`)).stdout;
   expect(await said(`${at("*/x")} --input 7..7 --send -- echo`)).toBe("a/x\n7\n");
-  const excluding = await start(at(), "map --input '*/x' --exclude a --send -- true").ended;
-  expect(excluding.stderr).toContain('--exclude does not remove inputs, so "a/x"');
   expect(await said(`${at("*/")} --send -- find {} -type f`)).toBe("a/./x\n");
   expect(await said(`${at("*/x")} --send --dir ${at()} -- ls {//}`)).toBe("x\n");
   expect(await said(`${at("*/x")} --literal {out} -- echo {out}`)).toBe(`{out} ${at("a/x")}\n`);
@@ -260,4 +258,13 @@ test("bad input is refused before a job exists", async () => {
   ] as const)
     expect((await skein(line, 2)).stderr).toContain(words);
   expect(await newestJob()).toBe(before);
+});
+
+test("an excluded file is sent only if --input spells its name", async () => {
+  const at = await folderWith({ "a/x": "1" });
+  const matched = await start(at(), "map --input '*/x' --exclude a --send -- cat").ended;
+  expect([matched.code, matched.stdout]).toEqual([2, ""]);
+  expect(matched.stderr).toContain('--input matches "a/x"');
+  const named = await start(at(), "map --input 'a/*' --dir . --exclude a --send -- cat").ended;
+  expect([named.code, named.stdout, named.stderr]).toEqual([0, "1", ""]);
 });

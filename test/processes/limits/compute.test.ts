@@ -86,9 +86,10 @@ const commands: readonly Case[] = [
   {
     limit: "commandFilesMax",
     of: "--in",
-    use: script(`for n in $(seq $N); do echo $n > f$n; done
-      skein run $(printf -- '--in %s ' f*) --bash 'cat f* | sort -u | wc -l'`),
-    refusal: /at most 256 files.*directory/s,
+    most: limits.commandFilesMax - 1,
+    use: script(`for n in $(seq $N); do echo $n > f$n; done; chmod 600 f*
+      skein run $(printf -- '--in %s ' f*) --bash 'cat $(find . -perm 600) | sort -u | wc -l'`),
+    refusal: /at most 255 files.*directory/s,
   },
   {
     limit: "commandFilesMax",
