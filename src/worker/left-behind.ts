@@ -5,8 +5,8 @@
 // - The old worker delivers its own outcomes. It is started under its old id and drained immediately, so
 //   masters treat its reports as after any restart and assign it nothing.
 // - One process at a time cleans up a data directory. The folder of a live worker is not touched.
-// - A folder that is unused for the log retention period is removed, unless it has set-aside outcomes or
-//   blobs. Masters free the blobs.
+// - A folder that is unused for the log retention period is removed, unless it has set-aside outcomes, kept
+//   files or blobs. Masters free the blobs.
 
 import { readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -88,7 +88,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
 
 /** Renames the folder first. A worker that starts there meanwhile finds its lock gone and recreates it. */
 async function remove(dir: string, lock: FileLock): Promise<void> {
-  if (await isThere(join(dir, "set-aside"))) return;
+  for (const name of ["set-aside", "kept"]) if (await isThere(join(dir, name))) return;
   const { listBlobFiles } = await import("../payloads/blobs/blob-files.ts");
   if ((await listBlobFiles(join(dir, "blobs"))).length > 0) return;
   const aside = join(dir, "..", `.removed-${Date.now()}-${process.pid}`);

@@ -2,9 +2,10 @@
 // removes them, and the attempt's error says where.
 //
 //   <dataDir>/kept/<job>-<task>-<attempt>/
+//   <dataDir>/kept/<name in slots/>          left by a worker that has died, so only the next worker's log says where
 
 import { lstatSync, mkdirSync, readdirSync, renameSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Log } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
 import { isFileName } from "../../../protocol/data/values.ts";
@@ -42,7 +43,7 @@ export function rescueFiles(
       renameSync(path, join(place, name));
       count++;
     } catch (error) {
-      log.warn("failed to keep a command's file", { job: job.id, task, attempt, name, error });
+      log.warn("failed to keep a command's file", { job: job.id, task, attempt, path, error });
     }
   }
   if (count === 0) return item;
@@ -60,7 +61,28 @@ export function rescueFolder(
   context: RescueContext,
 ): SlotOutcome {
   const folder = join(context.folder, `a${entry.seq}`);
-  const isFilled = (name: string) =>
-    orElse(() => readdirSync(join(folder, name)).length > 0, false);
-  return ["work", "out"].some(isFilled) ? rescueFiles(entry, item, [[folder, "."]], context) : item;
+  return hasFiles(folder) ? rescueFiles(entry, item, [[folder, "."]], context) : item;
+}
+
+/**
+ * For an entry of `slots/` that a dead worker has left. A command may have deleted the source of its files, so its next
+ * attempt cannot always recreate them. Throws if one cannot be moved.
+ */
+export function rescueLeftovers(left: string, isSlot: boolean, log: Log): void {
+  const paths = isSlot ? orElse(() => readdirSync(left), []).map((one) => join(left, one)) : [left];
+  for (const path of paths) {
+    const name = basename(path);
+    const isOutput = /^(?:taken-[\da-f-]+)?output-/.test(name);
+    if (!isOutput && !(/^a\d+$/.test(name) && hasFiles(path))) continue;
+    const place = join(left, "..", "..", "kept", basename(left), isSlot ? name : "");
+    mkdirSync(dirname(place), { recursive: true });
+    renameSync(path, place);
+    log.warn("kept a command's files on this worker", { place });
+  }
+}
+
+function hasFiles(attemptFolder: string): boolean {
+  return ["work", "out"].some((name) =>
+    orElse(() => readdirSync(join(attemptFolder, name)).length > 0, false),
+  );
 }

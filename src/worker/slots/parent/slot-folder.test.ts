@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { cpSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createLog } from "../../../lib/log.ts";
 import { startTime } from "../../../lib/proc.ts";
@@ -14,7 +14,7 @@ import { shortFolder } from "../common/short-folder.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { commandItem } from "./command-items.ts";
 import { storedItem, type StoreContext } from "./outcome-items.ts";
-import { killLeftovers, removeFiles } from "./slot-folder.ts";
+import { killLeftovers, removeFiles, takeSlotFile } from "./slot-folder.ts";
 
 const isRoot = process.getuid?.() === 0;
 const nobody = 65_534;
@@ -59,6 +59,40 @@ describe("folders that a task made read-only", () => {
     killLeftovers(dataDir, log);
     expect(readdirSync(join(dataDir, "slots"))).toEqual([]);
     expect(lines).toEqual([]);
+  });
+});
+
+describe("the files of a command whose worker died", () => {
+  const leave = (...names: string[]): void => {
+    for (const name of names) {
+      mkdirSync(dirname(join(slot, name)), { recursive: true });
+      writeFileSync(join(slot, name), name);
+    }
+  };
+  const keptTexts = () =>
+    readdirSync(join(dataDir, "kept"), { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => readFileSync(join(parentPath, name), "utf8"))
+      .sort();
+
+  test("are kept by the next worker, however far they had been handed over", async () => {
+    const written = ["a1/out/a.gz", "a2/work/model", "output-3-0", "output-4-0"];
+    leave(...written, "a5/input.json", "a5/tmp/scratch", "mirror-1/input", "result-6");
+    await takeSlotFile(slot, "output-4-0");
+    await takeSlotFile(slot, "result-6");
+    killLeftovers(dataDir, log);
+    expect(keptTexts()).toEqual(written);
+    expect(readdirSync(join(dataDir, "slots"))).toEqual([]);
+    expect(lines).toEqual(written.map(() => expect.stringContaining(join(dataDir, "kept"))));
+  });
+
+  test("stay in place until they can be kept", () => {
+    leave("a1/out/a.gz");
+    writeFileSync(join(dataDir, "kept"), "");
+    killLeftovers(dataDir, log);
+    rmSync(join(dataDir, "kept"));
+    killLeftovers(dataDir, log);
+    expect(keptTexts()).toEqual(["a1/out/a.gz"]);
   });
 });
 

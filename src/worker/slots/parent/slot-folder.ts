@@ -3,7 +3,7 @@
 //
 //   <dataDir>/slots/<id>-<cookie>/group.json   {"group": pid, "start": …, "cookie": …, "boot": …, "folder": …}
 //   <dataDir>/slots/inputs/                    stored files that slots read (local-inputs.ts)
-//   <dataDir>/slots/taken-<uuid>               a file that a slot has handed over
+//   <dataDir>/slots/taken-<uuid>-<name>        a file that a slot has handed over
 //
 // A task can change anything in its slot's folder at any moment. So while the slot lives, the worker follows
 // no path below that folder: in a sandbox, a link there could lead it to the files that the task must not see.
@@ -19,6 +19,7 @@ import { folderEnvName } from "../common/app-launch.ts";
 import { killRecordedGroup, killStrays, readProc } from "../common/process-tree.ts";
 import { removeTree, removeTreeSync } from "../common/remove-tree.ts";
 import { shortFolder } from "../common/short-folder.ts";
+import { rescueLeftovers } from "./rescued-files.ts";
 
 interface GroupRecord {
   readonly group: number;
@@ -77,8 +78,9 @@ export function removeTaken(path: string, log: Log): Promise<void> {
 
 /** Moves something that a slot has named out of the task's reach, and returns its path. The caller removes it. */
 export async function takeSlotFile(folder: string, named: string): Promise<string> {
-  const path = join(dirname(folder), `taken-${randomUUID()}`);
-  await rename(directlyIn(folder, named), path);
+  const file = directlyIn(folder, named);
+  const path = join(dirname(folder), `taken-${randomUUID()}-${basename(file)}`);
+  await rename(file, path);
   return path;
 }
 
@@ -118,7 +120,10 @@ export async function removeFiles(path: string, log: Log): Promise<void> {
   }
 }
 
-/** Kills a dead worker's slots and removes their folders. Returns how many slots still had processes. */
+/**
+ * Kills a dead worker's slots and removes their folders, apart from the files of commands. Returns how many slots still had
+ * processes.
+ */
 export function killLeftovers(dataDir: string, log: Log): number {
   const parent = join(dataDir, "slots");
   let names: string[];
@@ -146,6 +151,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
       log.warn("killed processes left by the previous worker in this directory", { folder });
     }
     try {
+      if (!isCopied) rescueLeftovers(folder, isSlot, log);
       removeTreeSync(folder);
       if (isSlot && !isCopied) removeTreeSync(shortFolder(cookie));
     } catch (error) {
