@@ -25,7 +25,6 @@ import { readJournalUrl } from "../locations/journal-file.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
 import { version } from "../lib/version.ts";
-import { libpqWarnings } from "../locations/libpq-variables.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { jobCounts } from "./api/cluster/status.ts";
@@ -201,10 +200,6 @@ export async function leadUnserved<T>(
 type Loaded = Awaited<ReturnType<typeof load>>;
 
 async function load(options: MasterOptions, opening: AsyncDisposableStack) {
-  // This precedes the first connection, whose failure it may explain.
-  const url = options.journalUrl ?? readJournalUrl(options.dataDir) ?? "";
-  for (const note of libpqWarnings(url, process.env))
-    options.log.warn("journal engine warning", { note });
   const beforeRenewal = async (oldPin: string) => {
     await using resources = new AsyncDisposableStack();
     // Load the state, because only it lists the other masters. Do so without the new token, which must not be sent to

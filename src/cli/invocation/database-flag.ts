@@ -2,8 +2,6 @@
 
 import type { Command } from "commander";
 import { isPostgresUrl } from "../../locations/journal-url.ts";
-import { libpqWarnings } from "../../locations/libpq-variables.ts";
-import { secretVariable } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 import type { Cli } from "./cli.ts";
 
@@ -43,9 +41,6 @@ export function prepareForDatabase(program: Command, argv: readonly string[], cl
     // It would be sent as the name of a job, with its password.
     if (isPostgresUrl(command.args[0] ?? ""))
       throw usageError("The database's URL is misplaced.", "Put it directly after --database.");
-    const url = database === true ? secretVariable(cli.io.env, "DATABASE_URL") : database;
-    for (const text of libpqWarnings(url ?? "", cli.io.env))
-      cli.say(`${cli.err.symbols.warn} ${text}`);
     const isInVariable = database === true || database === cli.io.env["DATABASE_URL"];
     const flag = isInVariable ? "--database" : "--database=URL";
     cli.hints = {

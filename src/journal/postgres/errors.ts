@@ -72,7 +72,7 @@ const remedies: readonly Remedy[] = [
   [
     /^28P01|^(08P01|XX000) .*authentication failed|^ SASL/,
     "refused",
-    "Check the user and the password in the URL. Write a % in a password as %25.",
+    "Check the user and the password in the URL. Write a % in a password as %25. Skein reads neither PGPASSWORD nor .pgpass.",
   ],
   [
     /^28000 .*certificate|^ERR_OSSL|^ERR_SSL_\S*ALERT_\w*(CERT|UNKNOWN_CA|DECRYPT)/,

@@ -7,6 +7,7 @@ import type { SecureContextOptions } from "node:tls";
 import { readSavedText } from "../../lib/files/saved-text.ts";
 import { postgresUrlParts, shownUrl, unescaped } from "../../locations/journal-url.ts";
 import { unusable } from "./errors.ts";
+import { checkVariables } from "./libpq-variables.ts";
 import { isSchemaName } from "./sql.ts";
 
 const sslModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
@@ -78,6 +79,7 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   if (!parts) throw unusable(address, "the URL is malformed", form);
   const query = new Map(parts.query);
   checkNames({ address, query }, !/password=/i.test(url));
+  checkVariables(address, givenParameters({ address, query }, parts.port, env), env);
   const endpoints = endpointsOf({ address, query }, parts);
   const hosts = endpoints.map(
     ({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`,
@@ -138,6 +140,17 @@ function checkNames({ address, query }: Given, mayQuote: boolean): void {
         )
       : unusable(address, `the URL has an unknown parameter${quoted}`, "Correct it, or remove it");
   }
+}
+
+/** The parameters that have a value, however it was spelled, or that have no use. */
+function givenParameters(given: Given, port: string, env: Environment): Set<string> {
+  const names = new Set(given.query.keys());
+  if (/\d/.test(port)) names.add("port");
+  if (!/^(true|1)?$/.test(given.query.get("ssl") ?? "")) names.add("sslmode");
+  const { mode, rootFile } = requestedMode(given, env);
+  if (mode === "disable" || rootFile || env["SKEIN_JOURNAL_CA"] || env["SKEIN_JOURNAL_CA_FILE"])
+    names.add("sslrootcert");
+  return names;
 }
 
 /** As in libpq, each of the three settings is a list, and a single port applies to all hosts. */
@@ -241,7 +254,7 @@ interface RequestedMode {
   readonly rootFile?: string | undefined;
 }
 
-/** The URL's mode overrides PGSSLMODE, which can only strengthen the default. Like node-postgres, this ignores an unknown one. */
+/** The URL's mode overrides PGSSLMODE, which can only strengthen the default. */
 function requestedMode(given: Given, env: Environment): RequestedMode {
   const isRequired = choice(given, "requiressl", ["0", "1"]) === "1";
   const ssl = isRequired ? "1" : choice(given, "ssl", ["true", "1", "false", "0", ...modeNames]);

@@ -11,7 +11,6 @@ import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { backoffMs, upperHalf } from "../../lib/backoff.ts";
 import { shownUrl } from "../../locations/journal-url.ts";
-import { libpqWarnings } from "../../locations/libpq-variables.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { plainTransport, type ClusterFinder, type FinderHost } from "./cluster-finder.ts";
 import { lookUp } from "./look-up.ts";
@@ -44,7 +43,6 @@ export class DatabaseFinder implements ClusterFinder {
   #failure: Error | undefined;
   #lookingUp: Promise<void> | undefined;
   #child: AbortController | undefined;
-  #hasCheckedVariables = false;
   #lookUps = 0;
   #dueAt = -Infinity;
   /** The pause after the last look-up, if that failed permanently. */
@@ -61,9 +59,6 @@ export class DatabaseFinder implements ClusterFinder {
     if (this.#known) return this.#known;
     // The application may have loaded an env file since it created the worker.
     checkOneSource(this.#o);
-    if (!this.#hasCheckedVariables)
-      for (const text of libpqWarnings(this.#o.database, process.env)) this.#host.warn(text);
-    this.#hasCheckedVariables = true;
     await this.#lookUpIfDue(undefined);
     if (!this.#known) throw this.#failure;
     return this.#known;
