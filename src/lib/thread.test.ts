@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import type { TestCalls } from "./thread-calls.fixture.ts";
 import { ThreadCaller } from "./thread-calls.ts";
+import { threadRelease } from "./thread-release.ts";
 import { startThread, startThreadsEarly } from "./thread.ts";
+import { version } from "./version.ts";
 
 const url = new URL("./thread-calls.fixture.ts", import.meta.url);
 
@@ -11,6 +13,10 @@ function take(name: string) {
   const caller = new ThreadCaller<TestCalls, string>(thread, { decodeError });
   return Object.assign(caller, { id: thread.threadId });
 }
+
+test("threads know the package's minor version", () => {
+  expect(version.split(".", 2).join(".")).toBe(threadRelease);
+});
 
 test("a thread that was started early is handed out once, and outlives the unused ones", async () => {
   await using spares = startThreadsEarly({ used: url, unused: url });

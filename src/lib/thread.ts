@@ -12,6 +12,7 @@ import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
+import { threadRelease } from "./thread-release.ts";
 
 /** Spare threads that were started early, and that no call of `startThread` has taken yet. */
 const spares = new Map<Worker, { readonly href: string; readonly name: string }>();
@@ -47,7 +48,8 @@ const resourceLimits = { maxYoungGenerationSizeMb: 12 };
 
 function newThread(url: URL, name: string): Worker {
   // The thread runs plain JavaScript, so the parent's loader flags would only slow its startup.
-  return new Worker(pathToFileURL(runnableFile(url)), { execArgv: [], name, resourceLimits });
+  const options = { execArgv: [], name, resourceLimits, workerData: threadRelease };
+  return new Worker(pathToFileURL(runnableFile(url)), options);
 }
 
 const bundled = new Map<string, string>();

@@ -12,6 +12,7 @@ import type { Head, StoredBatch } from "../../../journal/journal.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
+import { requireSameRelease } from "../../../lib/thread-release.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { readSegment, type Segment } from "../history/segment.ts";
 import { closeState, emptyState, type SpillOptions } from "../spill/disk-spill.ts";
@@ -64,6 +65,7 @@ const handlers: SnapshotCalls = {
   close,
 };
 
+requireSameRelease();
 serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });

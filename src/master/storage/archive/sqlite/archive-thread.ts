@@ -12,6 +12,7 @@ import { isNeededChild } from "../needed-children.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
+import { requireSameRelease } from "../../../../lib/thread-release.ts";
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
@@ -227,6 +228,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
 };
 
+requireSameRelease();
 serveCalls<ArchiveCalls, PlainStoreError>(handlers, {
   encodeError: (cause, method) =>
     plainError(failureOf(cause, `The archive failed to execute "${method}"`)),
