@@ -1,6 +1,6 @@
 // Masters that a trim has overtaken, and those that an earlier release left with gaps, repair their archives.
 import { execFile } from "node:child_process";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { createClient, type Client } from "skein/client";
@@ -97,17 +97,42 @@ test("a master that lost its archive rebuilds it from its history, or else repor
   await jobs.pastTrim();
   await restartWithout("archive.db");
   await jobs.expectAllOn(master);
+  const earlier = join(cluster.dir, "earlier");
+  await skein(cluster, "backup", earlier);
+  const complete = readFileSync(earlier);
   await restartWithout("archive.db", "history");
   await jobs.pastTrim();
+  await expect.poll(() => jobs.gapsOf(master)).toMatchObject({ repair: "impossible" });
+  expect(await skein(cluster, "backup", earlier)).toMatchObject({ code: 8 });
+  expect(readFileSync(earlier).equals(complete)).toBe(true);
   const [status, doctor, backup] = await Promise.all([
     skein(cluster, "status"),
     skein(cluster, "doctor"),
     skein(cluster, "backup", join(cluster.dir, "backup")),
   ]);
   expect(doctor).toMatchObject({ code: 1 });
+  expect(backup).not.toHaveProperty("code");
   for (const said of [status.stdout, doctor.stdout, backup.stderr]) {
     expect(said.replaceAll(/\s+/g, " ")).toMatch(/archive is missing batches 1 to \d+/);
   }
+});
+
+test("a backup is incomplete while an absent master may have the missing batches", async () => {
+  await using cluster = await ProcessCluster.start({ masters: 2, workers: 0, env });
+  const [jobs, master, file] = [
+    new Jobs(cluster),
+    await cluster.leader(),
+    join(cluster.dir, "backup"),
+  ];
+  await jobs.pastTrim();
+  await cluster.killAll();
+  for (const name of ["archive.db", "archive.db-wal", "history"])
+    rmSync(join(master.own, name), { recursive: true, force: true });
+  await master.restart();
+  await cluster.leader();
+  expect(await skein(cluster, "backup", file)).toMatchObject({ code: 8 });
+  const doctor = await skein(cluster, "doctor", "--backup", file);
+  expect(doctor.stdout).toContain("the newest is incomplete");
 });
 
 test("masters that 0.7.0 left with different gaps repair each other after the upgrade", async () => {

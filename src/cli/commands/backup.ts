@@ -5,10 +5,11 @@ import type { Command } from "commander";
 import { isForProxy } from "../../client/master-list.ts";
 import { isPostgresUrl, shownUrl } from "../../locations/journal-url.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
-import type { Gap } from "../../master/storage/backup/blobs.ts";
+import type { ArchiveState, Gap } from "../../master/storage/backup/blobs.ts";
 import type { Restored } from "../../master/storage/backup/restore.ts";
 import { rangesText } from "../../master/storage/store-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { awaitsRepair } from "../../protocol/masters/archive-gaps.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
 import { parseSize } from "../../protocol/units/sizes.ts";
 import { secretVariable } from "../../sdk/locate.ts";
@@ -48,6 +49,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
         dialer,
         journalId: journal.id,
         endedBytesMax,
+        awaitsRepair: items.some(({ gaps }) => awaitsRepair(gaps)),
         onStep: (what) => cli.progress(`backup: ${what}`),
       });
       cli.progress("");
@@ -74,9 +76,10 @@ function sayMade(cli: Cli, path: string, made: BackedUp): void {
   cli.say(`${warn} ${missing} of finished jobs could not be found on any master or worker.`);
 }
 
-function sayArchiveGaps(cli: Cli, { archiveGaps }: Pick<BackedUp, "archiveGaps">): void {
-  if (!archiveGaps) return;
-  const what = `The backup's archive is missing batches ${rangesText(archiveGaps)}`;
+/** Reports the batches that the cluster has lost permanently. Any others make the backup incomplete. */
+function sayArchiveGaps(cli: Cli, backup: ArchiveState): void {
+  if (!backup.archiveGaps || backup.existElsewhere) return;
+  const what = `The backup's archive is missing batches ${rangesText(backup.archiveGaps)}`;
   cli.say(`${cli.err.symbols.warn} ${what}, with their ids, steps and results.`);
   cli.say("  An older backup may contain them, so keep your older backups.");
 }
@@ -89,8 +92,10 @@ function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
   );
   cli.say(`  It is missing ${gapsText(gaps)}.`);
   cli.say(
-    "  No master or worker could provide that data. `skein status` shows which workers to start.",
+    "  No master or worker could provide that data. `skein status` shows which ones to start.",
   );
+  if (gaps.some(({ kind }) => kind === "archive"))
+    cli.say("  If those batches are lost permanently, back up to a new file.");
   cli.exitCode = exitCodes.partly;
 }
 

@@ -63,6 +63,7 @@ async function inspect(file: string, now: number): Promise<FoundBackup> {
 const gapsShownMax = 20;
 
 const gapTexts: Readonly<Record<Gap["kind"], (name: string) => string>> = {
+  archive: (ranges) => `the ids, steps and results of batches ${ranges}`,
   name: (name) => `the data named ${JSON.stringify(name)}`,
   schedule: (name) => `code or inputs of schedule ${name}`,
   service: (name) => `code or files of service ${name}`,

@@ -21,9 +21,16 @@ import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts
 import { surveyArchives } from "../repair/peer-archives.ts";
 import { batchesIn } from "../repair/ranges.ts";
 import { checkSnapshot } from "../snapshots/snapshots.ts";
-import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
+import {
+  archiveGapOf,
+  gapsOf,
+  neededPayloads,
+  optionalBlobs,
+  type ArchiveState,
+  type Gap,
+} from "./blobs.ts";
 import { foldAll } from "./fold.ts";
-import { pack } from "./pack.ts";
+import { pack, unpack } from "./pack.ts";
 
 export interface BackupOptions extends PeerAccess {
   readonly file: string;
@@ -32,11 +39,13 @@ export interface BackupOptions extends PeerAccess {
   readonly journalId: string;
   /** The limit for blobs that only ended jobs use. By default there is none. */
   readonly endedBytesMax?: number;
+  /** Whether a master still expects to repair its archive. */
+  readonly awaitsRepair?: boolean;
   readonly onStep?: (what: string) => void;
 }
 
 /** The metadata at the end of a backup file. */
-export interface BackupEnd {
+export interface BackupEnd extends ArchiveState {
   readonly format: 1;
   readonly journalId: string;
   readonly index: number;
@@ -50,8 +59,6 @@ export interface BackupEnd {
   readonly missing?: number;
   /** The number of blobs of ended jobs that did not fit. Absent if there are none. */
   readonly leftOut?: number;
-  /** The batches that the archive is missing. Absent if it is complete. */
-  readonly archiveGaps?: readonly IndexRange[];
 }
 
 export interface BackedUp extends BackupEnd {
@@ -144,11 +151,22 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     ...(missing.length > 0 && { missing: missing.length }),
     ...(leftOut.length > 0 && { leftOut: leftOut.length }),
     ...(archiveGaps.length > 0 && { archiveGaps }),
+    ...((await existElsewhere(archiveGaps, options)) && { existElsewhere: true }),
   };
-  const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
+  const gaps = [...archiveGapOf(end), ...gapsOf(state, (hash) => files.has(`payloads/${hash}`))];
   // The existing file may hold the last copy of what this backup lacks, so it is not overwritten.
   const file = options.file + (gaps.length > 0 && existsSync(options.file) ? ".incomplete" : "");
   return { file, ...end, bytes: await pack(file, files, end), ...(gaps.length > 0 && { gaps }) };
+}
+
+async function existElsewhere(gaps: readonly IndexRange[], options: Source): Promise<boolean> {
+  if (gaps.length === 0) return false;
+  if (options.awaitsRepair) return true;
+  const reading = unpack(options.file, "", () => false);
+  // A file that is missing or damaged has nothing to keep. Otherwise its hash has matched, so this module wrote it.
+  const earlier = (await reading.catch(() => undefined)) as BackupEnd | undefined;
+  if (earlier?.journalId !== options.journalId) return false;
+  return batchesIn(earlier.archiveGaps ?? []) < batchesIn(gaps);
 }
 
 /** Fetches the segments from the snapshot's index up to at least the archive's. */

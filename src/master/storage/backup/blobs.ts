@@ -8,6 +8,8 @@ import { isBlob } from "../../../core/data/users.ts";
 import { ownPayloads } from "../../../core/lean.ts";
 import type { State } from "../../../core/state.ts";
 import { sumPayload } from "../../../core/sums.ts";
+import type { IndexRange } from "../archive/archive.ts";
+import { rangesText } from "../store-error.ts";
 
 interface Need {
   /** `saves` are those of a job. `results` are those of an ended job, which an unfinished one will read. */
@@ -18,7 +20,24 @@ interface Need {
 }
 
 /** Something that a restored cluster needs, and of which a backup lacks this many payloads. */
-export type Gap = Omit<Need, "hashes"> & { readonly payloads: number };
+export interface Gap {
+  readonly kind: Need["kind"] | "archive";
+  readonly name: string;
+  readonly payloads: number;
+}
+
+/** Batches that are lost everywhere do not count, because no later backup could be complete. */
+export function archiveGapOf({ archiveGaps, existElsewhere }: ArchiveState): Gap[] {
+  if (!archiveGaps || !existElsewhere) return [];
+  return [{ kind: "archive", name: rangesText(archiveGaps), payloads: 0 }];
+}
+
+export interface ArchiveState {
+  /** The batches that the archive is missing. Absent if it is complete. */
+  readonly archiveGaps?: readonly IndexRange[];
+  /** Another master may have had some of those batches, or the file that this backup would have replaced has them. */
+  readonly existElsewhere?: true;
+}
 
 /** The shortest-lived payloads come first. A save that was replaced is freed within minutes, and a backup may take hours. */
 function* needsOf(state: State): Generator<Need> {

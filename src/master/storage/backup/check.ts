@@ -6,7 +6,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { BackupEnd } from "./backup.ts";
-import { gapsOf, type Gap } from "./blobs.ts";
+import { archiveGapOf, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 
@@ -21,7 +21,7 @@ export async function checkBackupFile(file: string): Promise<Gap[]> {
   const end = (await unpack(file, "", noteName)) as Partial<BackupEnd>;
   const { journalId = "", lacks = [], missing, leftOut = 0 } = end;
   // Version 0.1.0 wrote only `lacks`.
-  if ((missing ?? lacks.length - leftOut) <= 0) return [];
+  if ((missing ?? lacks.length - leftOut) <= 0) return archiveGapOf(end);
   const folder = await mkdtemp(join(tmpdir(), "skein-backup-"));
   try {
     await unpack(file, folder, (name) => name === "snapshot.skein" || name.startsWith("history/"));
@@ -32,7 +32,7 @@ export async function checkBackupFile(file: string): Promise<Gap[]> {
       history: join(folder, "history"),
       journalId,
     });
-    return gapsOf(folded.state, (hash) => names.has(`payloads/${hash}`));
+    return [...archiveGapOf(end), ...gapsOf(folded.state, (hash) => names.has(`payloads/${hash}`))];
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

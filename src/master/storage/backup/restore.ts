@@ -35,7 +35,7 @@ import { loadLatest, snapshotChunks } from "../snapshots/snapshot-state.ts";
 import { writeSnapshot } from "../snapshots/snapshots.ts";
 import { closeState, withDiskSpill } from "../spill/disk-spill.ts";
 import type { BackupEnd } from "./backup.ts";
-import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
+import { archiveGapOf, freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 import { forgetStore } from "../../../core/store/change.ts";
@@ -128,7 +128,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     if (last.index !== from.index || archive.added !== from.index) throw incomplete(from, last);
     onStep("payloads");
     const store = await putPayloads(join(parts, "payloads"), join(own, "payloads"));
-    gaps = gapsOf(state, (hash) => store.has(hash));
+    gaps = [...archiveGapOf(from), ...gapsOf(state, (hash) => store.has(hash))];
     owners = ownersOf(state);
     freeLeftOut(state, (hash) => store.has(hash));
     await rm(parts, { recursive: true });
