@@ -34,7 +34,7 @@ const memory = {
 };
 
 export function serve(apps: SimApps, taker: Taker): Serving {
-  const { life, leadership, watch, hub } = taker;
+  const { life, leadership, repair, watch, hub } = taker;
   const idLocks = locks.get(life) ?? new IdLocks();
   locks.set(life, idLocks);
   const asked: Request[] = [];
@@ -43,6 +43,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     archive: archiveOf(apps, life),
     identity: life.identity,
     leadership,
+    repair,
     hub,
     settings: { strictQueues: false },
     journal: { failure: undefined, batchBytesMax: Infinity },

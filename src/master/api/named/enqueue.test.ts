@@ -197,6 +197,17 @@ test("only the ids that the filter may have seen need the archive, and get 503 w
   expect([alone.status, jobCount()]).toEqual([503, 1]);
 });
 
+test("no job is created for an id while another master may have the batches that the archive is missing", async () => {
+  await order("known");
+  world.archive.skipTo(world.archive.added + 1);
+  const gaps = vi.spyOn(world.master.repair, "gaps", "get");
+  gaps.mockReturnValue({ missing: world.archive.lacks, repair: "pending" });
+  const items = await enqueue(...["known", "7", undefined].map((id) => ({ task: "order", id, input: 1 })));
+  expect(items.map(({ problem }) => problem?.status)).toEqual([undefined, 503, undefined]);
+  gaps.mockReturnValue({ missing: world.archive.lacks, repair: "impossible" });
+  expect(await order("7")).toMatchObject({ created: true });
+});
+
 test("a second request for an id waits while the first reads the archive", async () => {
   const read = world.archive.callerJobs.bind(world.archive);
   let answer = () => {};

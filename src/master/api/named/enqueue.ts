@@ -13,6 +13,7 @@ import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { isEndState } from "../../../protocol/model.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
@@ -279,6 +280,11 @@ async function decideAll(
     const find = unconfirmed.some(({ member }) => member.topic) ? findEach : findArchived;
     await answerFrom(context, sender, unconfirmed, find(master, unconfirmed));
   }
+  // The missing batches may have a job with the id (I2). Once they are lost permanently, nothing is gained by waiting.
+  if (master.archive.lacks.length > 0 && awaitsRepair(master.repair.gaps)) {
+    for (const one of all.filter(isOpen))
+      if (one.reuses === 0 && one.member.id !== undefined) one.answer = unrepaired();
+  }
   const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
@@ -308,6 +314,14 @@ async function decideAll(
   });
   sender.onQueued?.(unanswered.length);
   await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, sender, live)]));
+}
+
+function unrepaired(): SkeinError {
+  const message =
+    "It is unknown whether a job with this id exists, because the archive awaits a repair.";
+  const hint =
+    "Start the masters that are down, and retry the request. `skein status` shows the repair.";
+  return new SkeinError("stalled", message, { hint, retryAfter: 1 });
 }
 
 /** The job that was seen in the state may not have been durable, and may have left since. */

@@ -185,6 +185,9 @@ test("an event in a gap is not called late if it was the last record, but one fo
   await succeed(world, id);
   expect(await send("paid")).toBe("archive_gone");
   world.clock.skipWall(1_000);
+  // A new id is accepted only once the gap is beyond repair.
+  const gaps = { missing: archive.lacks, repair: "impossible" } as const;
+  vi.spyOn(world.master.repair, "gaps", "get").mockReturnValue(gaps);
   await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "8" }] });
   const later = "/v1/tasks/order/jobs/8";
   await succeed(world, String((await world.get(later)).json["id"]));
