@@ -21,6 +21,7 @@ import type { PeersPorts, Standby } from "../masters/peers/peer-ports.ts";
 import { Peers } from "../masters/peers/peers.ts";
 import { Presence } from "../masters/peers/presence.ts";
 import { namesakeAnswers } from "../masters/peers/who-answers.ts";
+import { compileLeaderSchemas } from "../workers/worker-messages.ts";
 import type { Wiring } from "./context.ts";
 import type { Master } from "./parts.ts";
 
@@ -138,7 +139,11 @@ function peersPorts(wiring: Wiring): PeersPorts {
       memoryBytes: parts().memory.own.bytes,
       heapBytes: parts().memory.own.heapBytes,
     }),
-    dial: (address, events) => peerDial(wiring)(nearest(address), events),
+    dial(address, events) {
+      // Only a standby dials another master.
+      compileLeaderSchemas();
+      return peerDial(wiring)(nearest(address), events);
+    },
     onLeaderGone: (term) => parts().leadership.gone(term),
     onAppended: (notification) => {
       parts().tail.notified(notification);

@@ -12,7 +12,7 @@ import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { withSchemas } from "../../protocol/apps/task-schemas.ts";
 import { blobNews } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
-import { byKind, textMax } from "../../protocol/message-schema.ts";
+import { byKind, isValid, textMax } from "../../protocol/message-schema.ts";
 import {
   protocolVersionMin,
   shortenedUnstored,
@@ -32,10 +32,11 @@ import {
   outcomeItem,
   storedBit,
 } from "../../protocol/outcome-block.ts";
-import { all, hello, helloOfAnyVersion } from "../../protocol/session/from-worker.ts";
+import * as fromWorker from "../../protocol/session/from-worker.ts";
 import { truncateText } from "../../text/format.ts";
 import { checkMessage, kindOf, MessageError, shown } from "../access/sockets/check-message.ts";
 
+const { all, hello, helloOfAnyVersion } = fromWorker;
 const schemas = byKind([...all, ...blobNews]);
 /** Tasks that one message may name in ranges: all slots of a large machine, sent ahead in full. */
 const rangeTasksMax = limits.aheadPerSlotMax * 4_096;
@@ -73,6 +74,20 @@ export class WorkerMessages {
       ? { ...common, position: null, term: 0 }
       : checkMessage(hello, given));
   }
+}
+
+let areCompiled = false;
+
+/**
+ * zod compiles a schema on its first use. For the messages that a new leader receives first, that would add 30 ms to a
+ * failover, so a standby uses them once in advance.
+ */
+export function compileLeaderSchemas(): void {
+  if (areCompiled) return;
+  areCompiled = true;
+  const { register, progress, report } = fromWorker;
+  for (const schema of [register, progress, report]) isValid(schema, undefined);
+  parseManifest({ app: "a", version: "1", tasks: [{ name: "a" }] });
 }
 
 function checkRegister(register: WorkerRegister, first: WorkerHello | undefined): void {
