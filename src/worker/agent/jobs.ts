@@ -10,6 +10,7 @@
 // therefore bounded by the attempts that the leader has sent but not recorded.
 
 import { dropOldest } from "../../lib/drop-oldest.ts";
+import { TransientMap } from "../../lib/transient-map.ts";
 import { mayMix } from "../../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -50,9 +51,9 @@ export class WorkerJob {
 }
 
 export class Jobs {
-  readonly #jobs = new Map<JobNumber, WorkerJob>();
+  readonly #jobs = new TransientMap<JobNumber, WorkerJob>();
   /** Includes jobs that were never described, because a cancel may name attempts that never arrived. */
-  readonly #known = new Map<JobNumber, KnownAttempts>();
+  readonly #known = new TransientMap<JobNumber, KnownAttempts>();
   readonly #profiles = new Map<string, Profile>();
   /**
    * For each task name, a job whose derived values are reused by later jobs that run the same function with the same

@@ -2,6 +2,7 @@
 // attempt waits here if it was sent ahead, if the limit was lowered while its order was in transit, or if an attempt
 // that the leader has abandoned is still running. It never blocks attempts that need a different kind of permit.
 
+import { TransientMap } from "../../lib/transient-map.ts";
 import { permitsFor } from "../../protocol/apps/permits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
@@ -22,10 +23,10 @@ export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
 export class PermitBookings<Attempt extends { readonly job: JobDescriptor }> {
   #limits: Hosted;
   /** The waiting attempts, grouped by permit key, in the order sent. */
-  readonly #waiting = new Map<string, Set<Attempt>>();
+  readonly #waiting = new TransientMap<string, Set<Attempt>>();
   /** The attempts that are awake, each with the key of its permit. */
-  readonly #awake = new Map<Attempt, string>();
-  readonly #taken = new Map<string, number>();
+  readonly #awake = new TransientMap<Attempt, string>();
+  readonly #taken = new TransientMap<string, number>();
 
   constructor(limits: Hosted) {
     this.#limits = limits;

@@ -3,6 +3,7 @@
 
 import type { LogFields, LogLevel } from "../../lib/log.ts";
 import { isInstance } from "../../lib/untrusted.ts";
+import { TransientMap } from "../../lib/transient-map.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { isLastAttempt, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
@@ -33,9 +34,12 @@ const silentCodes = (
 export class AttemptEvents implements RunnerWatcher {
   readonly #listeners: Listeners;
   readonly #askForVerdicts: () => void;
-  readonly #running = new Map<RunnerAttempt, { readonly input: unknown; end?: FunctionEnd }>();
+  readonly #running = new TransientMap<
+    RunnerAttempt,
+    { readonly input: unknown; end?: FunctionEnd }
+  >();
   /** The attempts that wait for the verdict, by `keyOf`. */
-  readonly #ended = new Map<string, Ended>();
+  readonly #ended = new TransientMap<string, Ended>();
 
   /** The thread does not report successes until `askForVerdicts` is called. */
   constructor(listeners: Listeners, askForVerdicts: () => void) {

@@ -2,6 +2,7 @@
 // file follows them, times them out and aborts them. Its link knows where they run (slot-link.ts).
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { TransientMap } from "../../../lib/transient-map.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { LogEntry } from "../../../protocol/log-record.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -34,8 +35,8 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   readonly #handlers: SlotHandlers;
   readonly #timeouts: SharedTimeouts;
   readonly #loop: LoopWatch;
-  readonly #open = new Map<number, Entry>();
-  readonly #entries = new Map<SlotAttempt, Entry>();
+  readonly #open = new TransientMap<number, Entry>();
+  readonly #entries = new TransientMap<SlotAttempt, Entry>();
   /** The aborted attempts, each with the timer of its grace period. */
   readonly #graces = new Map<SentAttempt, CancelTimer>();
   #items: SlotOutcome[] = [];
@@ -197,7 +198,8 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       case "dropped":
         return this.#onDropped(message.seqs);
       case "interrupted":
-        return this.#open.forEach((entry) => (entry.interrupted = true));
+        for (const entry of this.#open.values()) entry.interrupted = true;
+        return;
       case "pong":
         return this.#onResponsive();
       case "preparing":

@@ -1,6 +1,7 @@
 // The timeouts of a shared slot's attempts. An attempt's time starts once its task is prepared, because loading the
 // module and `setup` have limits of their own. Most attempts have no timeout, and then no timer.
 
+import type { ReadonlyTransientMap } from "../../../lib/transient-map.ts";
 import type { Questions } from "../common/file-questions.ts";
 import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
@@ -9,7 +10,7 @@ import { AttemptTimers, type TimersOptions, type Wait } from "./attempt-timers.t
 
 export interface SharedTimeoutsOptions extends TimersOptions {
   /** The attempts that the process has. */
-  readonly open: ReadonlyMap<number, SentAttempt>;
+  readonly open: ReadonlyTransientMap<number, SentAttempt>;
   /** A module or a `setup` has hung, and all attempts that waited for it have expired. */
   readonly onHung: (verdict: Verdict) => void;
 }

@@ -2,6 +2,7 @@
 // is either a dedicated process (process-link.ts), or the application's process around a hosted worker. Only the first
 // can be killed, so the link decides what happens when an attempt misbehaves.
 
+import type { ReadonlyTransientMap } from "../../../lib/transient-map.ts";
 import type { SlotHandlers, SlotOutcome } from "../executor.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
@@ -43,7 +44,7 @@ export interface SlotLink {
 export interface LinkedSlot
   extends ServiceHandlers, Pick<SlotHandlers, "onReady" | "onOverdue" | "onExit"> {
   /** The attempts that have not ended, by their numbers. */
-  readonly open: ReadonlyMap<number, SentAttempt>;
+  readonly open: ReadonlyTransientMap<number, SentAttempt>;
   readonly givenCount: () => number;
   readonly isLoading: () => boolean;
   readonly onMessage: (message: FromSlot | SharedNews) => void;
