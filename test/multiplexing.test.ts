@@ -359,7 +359,7 @@ async function attemptOf(job: number, task: number) {
   const over = new AbortController();
   const pass = taskTokenOf({ job, task, attempt: 1 }).headers["authorization"] ?? "";
   const parent = { url: urlOf(world), token: pass.replace("Bearer ", ""), over: over.signal };
-  const rest = { returned: over.signal, track: (change: unknown) => change, onGivenUp() {} };
+  const rest = { awaitsSubmits: over.signal, track: (change: unknown) => change, onGivenUp() {} };
   return { over, skein: await openForAttempt({ ...parent, ...rest, step: () => "." } as never) };
 }
 

@@ -210,7 +210,7 @@ test("the attempts of a slot wait on one stream, which outlives the attempt that
   const results: Promise<unknown>[] = [];
   for (const [task, { signal: over }] of attempts.entries()) {
     const token = taskTokenOf({ job, task, attempt: 1 }).headers["authorization"]?.slice(7);
-    const rest = { returned: over, track: (change: unknown) => change, onGivenUp() {} };
+    const rest = { awaitsSubmits: over, track: (change: unknown) => change, onGivenUp() {} };
     const skein = await openForAttempt({
       url: place.url,
       token,

@@ -194,6 +194,23 @@ describe("stopWaiting does not return null beside a possible effect:", () => {
     await expect(run).rejects.toMatchObject({ name: "StepStopped" });
     expect(calls).toBe(0);
   });
+
+  test("any other step that is called after its stop parks the job", async () => {
+    const run = ran(async (ctx) => {
+      await ctx.stopWaiting("charge");
+      return ctx.step("charge", () => ++calls, {});
+    });
+    await expect(run).rejects.toMatchObject({ code: "replay_diverged" });
+    expect(calls).toBe(0);
+  });
+
+  test("it returns undefined for a step that has succeeded with null", async () => {
+    const run = await ran(async (ctx) => {
+      await ctx.step("wire", () => null, { once: true });
+      return String(await ctx.stopWaiting("wire"));
+    });
+    expect([run.result, warnings]).toEqual(["undefined", []]);
+  });
 });
 
 describe("stopWaiting never takes a step for an event:", () => {

@@ -2,7 +2,7 @@
 
 import type { BatchSettings } from "../protocol/model.ts";
 import type { TaskContext } from "../sdk/index.ts";
-import { ChildNames, submitAs } from "../worker/slots/calls/child-names.ts";
+import { ChildNames, identityOfChild, submitAs } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
@@ -45,6 +45,7 @@ export class MemoryProducers {
     this.#effects = {
       keyOf: stepKey,
       declare: (...effect) => this.#steps?.declare(...effect),
+      inOrder: (request, ...more) => this.#steps?.inOrder(request, ...more) ?? request,
       failed: (...effect) => this.#steps?.noteEffectError(...effect),
       track: (call) => this.#bursts?.track(Promise.resolve(call)) ?? call,
     };
@@ -94,9 +95,10 @@ export class MemoryProducers {
       if (typeof member !== "function") return member;
       return (...given: unknown[]) => {
         const call = (): unknown => member.apply(connection, given);
-        const result =
-          this.#declare(name, given)?.then((verdict) => submitAs(verdict, call)) ?? call();
-        return result instanceof Promise ? trackDeeply(result, track) : withTracking(result, track);
+        const child = this.#declare(name, given);
+        const result = child?.verdict?.then((verdict) => submitAs(verdict, call)) ?? call();
+        if (!(result instanceof Promise)) return withTracking(result, track);
+        return child ? trackDeeply(result, child.track, "submit") : trackDeeply(result, track);
       };
     };
     return new Proxy<Connection>(connection, { get });
@@ -105,7 +107,7 @@ export class MemoryProducers {
   #declare(method: string | symbol, [task, input, options]: unknown[]) {
     const isSubmit = method === "run" || method === "submit" || method === "map";
     if (!isSubmit || this.#steps?.currentStep) return undefined;
-    const call = { task, input, options, isMany: method === "map" };
-    return this.#childNames.declare(call, this.#effects);
+    const identity = identityOfChild({ task, input, options, isMany: method === "map" });
+    return identity && this.#childNames.declare(identity, this.#effects);
   }
 }

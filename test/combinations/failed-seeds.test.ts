@@ -1,7 +1,6 @@
 // The seeds that once failed, other than those of the gate. The generator has changed since, so they now play other histories.
 
-import { beforeAll, describe, expect, test } from "vitest";
-import type { SeedResult } from "./report.ts";
+import { expect, test } from "vitest";
 import { failuresIn, runSeeds } from "./run.ts";
 
 test("payments and seats are right in the seeds that once failed", async () => {
@@ -11,18 +10,6 @@ test("payments and seats are right in the seeds that once failed", async () => {
   expect(failuresIn(await runSeeds(seeds))).toEqual([]);
 });
 
-// A known fault. The leader gives equal submits their children in the order of arrival, which can differ in a replay.
-describe("a workflow that submits two equal children at once", () => {
-  let faults: SeedResult["faults"] = [];
-  beforeAll(async () => {
-    faults = (await runSeeds([27_011_324])).flatMap((result) => result.faults);
-  });
-
-  test("runs each once, but swaps their results", () => {
-    expect(faults.map(({ kind }) => kind)).toEqual(["outcome changed"]);
-  });
-
-  test.fails("gets the same child from each call in a replay", () => {
-    expect(faults).toEqual([]);
-  });
+test("equal children that a workflow submits at once keep their results in a replay", async () => {
+  expect(failuresIn(await runSeeds([27_011_324]))).toEqual([]);
 });

@@ -85,12 +85,11 @@ export async function sendGifts(sender: Sender, when: Round["when"]): Promise<Pl
 
 async function submit(sender: Sender, round: Round): Promise<Collect> {
   const { ctx, order, card, tasks, providers } = sender;
-  const { name, way, friends, isInStep, isTolerant } = round;
+  const { name, way, friends, isTolerant } = round;
   const task = has(order.customer, "childUndo") ? tasks.gift : tasks.finalGift;
   const options = optionsOf(sender);
-  // Equal submits outside steps may get each other's children, so they have one owner.
-  const owner = ctx.stepKey(isInStep ? name : "gifts");
-  for (const friend of friends) providers.wish(ctx.stepKey(name) + friend, friend, owner);
+  const owner = ctx.stepKey(name);
+  for (const friend of friends) providers.wish(owner + friend, friend, owner);
   const gifts = friends.map((friend) => ({ order, friend, card }));
   const [gift = { order, friend: "", card }] = gifts;
 

@@ -111,9 +111,9 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one(
     "an outcome overtakes an unrecorded call",
-    "src/worker/steps/unrecorded-calls.ts",
-    "return first !== undefined;",
-    "return false;",
+    "src/worker/steps/call-loop.ts",
+    "if (this.#unrecorded.isPending) return this.#advanceUnrecorded();",
+    "if (this.#unrecorded.advance()) return;",
     12,
   ),
   // A replay accounts for its history.

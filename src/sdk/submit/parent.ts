@@ -22,8 +22,13 @@ export interface Parent {
   readonly sendsDatesAsText?: boolean | undefined;
   /** Aborted, with `attempt_over`, when the attempt ends or is aborted. */
   readonly over: AbortSignal;
-  /** Aborted when the task has returned, and only its unanswered submits delay its success. */
-  readonly returned: AbortSignal;
+  /**
+   * Aborted once the response to a submit must no longer wait for its job's end, because an equal submit or the task's
+   * success is waiting for that response.
+   */
+  readonly awaitsSubmits: AbortSignal;
+  /** Called in the async context of a `run`, when its submit has a response or has failed. */
+  readonly onSubmitted: () => void;
   /** Called when a master says that the attempt is over, which its worker may not know yet. */
   readonly onGivenUp: (error: Error) => void;
   /** Lets calls wait until an outage ends. It is undefined in a replica. */

@@ -14,6 +14,7 @@ import { AttemptStatus } from "./attempt-status.ts";
 import { CallOutcomes } from "./call-outcomes.ts";
 import { CallTable } from "./call-table.ts";
 import { isListed } from "./changes.ts";
+import { ChildRequests } from "./child-requests.ts";
 import { IdleAttempt } from "./idle-attempt.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
 import type { EndedCall } from "./outcome-queue.ts";
@@ -55,6 +56,7 @@ export class CallLoop {
   readonly outages: UndoOutages;
   readonly limits: StepLimits;
   readonly work: StepWork;
+  readonly requests: ChildRequests;
   readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
   readonly #room: StepRoom;
@@ -91,7 +93,7 @@ export class CallLoop {
     const turns = (this.turns = new Turns(host.timers, {
       turn: () => this.#turn(),
       onError: (error) => this.onError(error),
-      expected: () => this.replay.missingCount + calls.endedCount,
+      expected: () => this.replay.missingCount + calls.endedCount + this.requests.endedCount,
     }));
     const replay = (this.replay = new Replay(host, log, calls));
     const errors = (this.errors = new StepErrors(host.errors, (error) => {
@@ -108,7 +110,8 @@ export class CallLoop {
     this.work = new StepWork({ ...parts, inputs, outages, limits });
     this.deadline = host.extensions && new RunDeadline(host.extensions);
     this.#outcomes = new CallOutcomes({ host, log, errors, recorder });
-    this.#unrecorded = new UnrecordedCalls(host.bursts, () => turns.soon());
+    const unrecorded = (this.#unrecorded = new UnrecordedCalls(host.bursts, () => turns.soon()));
+    this.requests = new ChildRequests({ host, log, calls, turns, recorder, unrecorded });
     const pending = (this.#pending = new PendingTries(
       { ...parts, turns },
       {
@@ -245,6 +248,7 @@ export class CallLoop {
     if (this.#host.hasHistory && !status.failure) void turns.during(() => this.log.open());
     status.functionEnded(end);
     this.#unrecorded.stopOrdering();
+    this.requests.stopOrdering();
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       turns.soon();
@@ -262,10 +266,11 @@ export class CallLoop {
     if (this.#isSettling) return;
     const nested = calls.nextNested();
     if (nested) return this.#settle(nested);
-    if (this.#unrecorded.advance()) return;
+    if (this.#unrecorded.isPending) return this.#advanceUnrecorded();
     const action = this.replay.nextAction(status.end);
     for (const { type, name } of this.replay.history?.takeOutrun() ?? [])
       if (this.log.endOf(type, name)) this.recorder.noteSkip(name);
+    if (this.requests.advance(action.kind === "continue" ? action.next?.n : undefined)) return;
     if (action.kind !== "continue") return this.#perform(action);
     if (!this.replay.isPending && !this.#isDraining)
       for (const call of calls.inState("held")) this.#beginAgain(call);
@@ -279,6 +284,12 @@ export class CallLoop {
     if (this.#pending.advance() || this.#handOver()) return;
     if (turns.busy > 0 || this.#host.bursts.requests > 0) return this.#idle.poll();
     if (!this.markErrors()) this.#idle.suspendOrStay();
+  }
+
+  /** An unrecorded call precedes all further outcomes. But it may be awaiting a request that needs none of them. */
+  #advanceUnrecorded(): void {
+    if (this.#unrecorded.advance()) return;
+    this.requests.advance(this.replay.isPending ? this.recorder.delivered + 1 : undefined);
   }
 
   #perform(action: Exclude<ReplayAction, { kind: "continue" }>): void {
@@ -449,6 +460,9 @@ export class CallLoop {
     }
     const preparing = isGoing() ? recorder.prepare(this.replay.renames.notes) : undefined;
     if (preparing) await preparing;
+    // An effect's own record precedes its work, and includes the notes.
+    const ordering = type !== "effect" && isGoing() ? recorder.recordRequests() : undefined;
+    if (ordering) await ordering;
     const ready = type === "step" && isGoing() ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;
     if (isGoing() && !this.#isDraining && this.backoffs.mustRecordBeginning(call))
@@ -538,6 +552,7 @@ export class CallLoop {
     if (first) this.backoffs.noteAttemptFailure(first.cause);
     this.#pending.stopYielding();
     this.#unrecorded.stopOrdering();
+    this.requests.stopOrdering();
     this.turns.soon();
     for (const call of this.calls.waiting) this.#reject(call);
     this.calls.clear();

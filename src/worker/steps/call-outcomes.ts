@@ -56,7 +56,8 @@ export class CallOutcomes {
       if (log.note("timedOut", name)) return { errorOf: () => texts.stoppedAfterTimeout(name) };
       return { value: null };
     }
-    if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name));
+    // Null would claim that the step has not succeeded.
+    if (stopped?.value === "null") return { value: undefined };
     if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
       if (!event) return { value: null };

@@ -146,7 +146,7 @@ export class CallTable {
    * Whether a call that is still beginning has an earlier record. A poll can return a call's record before that call's
    * own request completes.
    */
-  isOvertaken({ n }: EndedCall): boolean {
+  isOvertaken({ n }: Pick<EndedCall, "n">): boolean {
     if (this.#counts.new + this.begun.size === 0) return false;
     const isEarlier = ({ state, request, name }: Call) =>
       state === "new" && (this.#log.positionOf(request.type, name) ?? n) < n;

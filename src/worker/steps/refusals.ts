@@ -46,6 +46,13 @@ export function ambiguousStop(name: string, hasEvent: boolean): SkeinError {
   return refusal("replay_diverged", message, hint);
 }
 
+export function stoppedTooEarly(name: string): SkeinError {
+  const message = `The step ${quoted(name)} was called after ctx.stopWaiting(${quoted(name)}), which has taken that name for an event's.`;
+  const hint =
+    "If the step must run, give it another name. Otherwise do not call it after the stop. With a limiter, stop the step inside the limited function.";
+  return refusal("replay_diverged", message, hint);
+}
+
 export function undecidedStep(name: string): SkeinError {
   const message = `The workflow returned while the step ${quoted(name)} had tries left, and a sleep or an event had overtaken it.`;
   const hint = `If the step must still succeed, await it. If it has lost a race, give it options, such as a timeout, and end it with await ctx.stopWaiting(${quoted(name)}).`;

@@ -31,6 +31,8 @@ export interface LastTry {
   readonly transientAt?: number | undefined;
 }
 
+type Note = StepAsk & { readonly value: NoteKind };
+
 interface StepRecorderOptions {
   readonly host: StepHost;
   readonly log: StepLog;
@@ -42,12 +44,13 @@ interface StepRecorderOptions {
 export class StepRecorder {
   readonly #o: StepRecorderOptions;
   /** These are sent with the next record of a call, so a task without calls pays nothing for them. */
-  readonly #notes: StepAsk[] = [];
+  readonly #notes: Note[] = [];
   #checkpointNote: StepAsk | undefined;
   #delivered = 0;
   #hasBegun = false;
   #storingInput: Promise<unknown> | undefined;
   #storingNames: Promise<unknown> | undefined;
+  #storingRequests: Promise<unknown> | undefined;
 
   constructor(options: StepRecorderOptions) {
     this.#o = options;
@@ -64,6 +67,17 @@ export class StepRecorder {
 
   noteEffect(name: string, burst: Burst | undefined): void {
     this.#notes.push(this.#note("effect", name, causeIn(burst)));
+  }
+
+  noteRequest(name: string): void {
+    this.#notes.push(this.#note("request", name));
+  }
+
+  /** A call's work may depend on which request has won a race, so it must not begin before the returned promise resolves. */
+  recordRequests(): Promise<unknown> | undefined {
+    if (this.#notes.some(({ value }) => value === "request"))
+      this.#storingRequests = Promise.all(this.#notes.splice(0).map((one) => this.#o.log.add(one)));
+    return this.#storingRequests;
   }
 
   /** This note cannot wait for the call's record, because after an abort the leader accepts only a step's value. */
@@ -96,7 +110,7 @@ export class StepRecorder {
     this.#checkpointNote = this.#note("checkpoint", checkpointName(step), facts);
   }
 
-  #note(value: NoteKind, name: string, more?: Partial<CallFacts>): StepAsk {
+  #note(value: NoteKind, name: string, more?: Partial<CallFacts>): Note {
     const call = { code: this.#o.host.code, after: this.#delivered, ...more };
     return { type: "skipped", name, value, call };
   }

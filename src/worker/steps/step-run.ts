@@ -110,6 +110,14 @@ export class StepRun {
     return this.#call({ type: "effect", name, isIdempotent }) as Promise<EffectVerdict>;
   }
 
+  /** Settles as a declared submit or a wait for its child does, and in the same order in every replay. */
+  inOrder<T>(request: Promise<T>, effect: string, method: string): Promise<T> {
+    const { status, requests } = this.#loop;
+    const { bursts, allowsForeignAwaits } = this.#host;
+    const isOrdered = bursts.current && !allowsForeignAwaits && !this.#isExempt && !status.isOver;
+    return isOrdered ? requests.add(request, effect, method) : request;
+  }
+
   /**
    * Call this when a call has invalid arguments, and throw the result. A workflow is parked, because a `catch` would take
    * a path that the corrected code does not, and a failure would undo the job for a typo (Y8).

@@ -139,10 +139,6 @@ export function stoppedAfterTimeout(name: string): SkeinError {
   return Object.assign(new SkeinError("outcome_unknown", message, { hint }), { final: true });
 }
 
-export function stoppedWithNull(name: string): string {
-  return `The step ${quoted(name)} has succeeded with null, which ctx.stopWaiting also returns for a step that has not succeeded. Return another value from it.`;
-}
-
 export function stepStopped(name: string): Error {
   const message = `ctx.stopWaiting has ended the remaining tries of the step ${quoted(name)}.`;
   return Object.assign(new Error(message), { name: "StepStopped", final: true });
@@ -154,10 +150,6 @@ export function droppedByLostCommits(name: string): string {
 
 export function droppedTries(name: string): string {
   return `The step ${quoted(name)} had tries left when the task ended, and will not get them. Await it if it must succeed, or end it with ctx.stopWaiting.`;
-}
-
-export function stoppedTooEarly(name: string): string {
-  return `The step ${quoted(name)} runs although ctx.stopWaiting was called with its name. It had not been called then, so the name was taken for an event's. Call a step before you stop it.`;
 }
 
 export function unusable(name: string, why: string): SkeinError {

@@ -18,6 +18,7 @@ import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
 import { isBusyLoop, stepPolicyOf, type StepPolicy } from "./step-options.ts";
 import type { FunctionEnd, Invocation, StepHost } from "./step-port.ts";
+import { stoppedTooEarly } from "./refusals.ts";
 import * as texts from "./step-texts.ts";
 import { StepTry } from "./step-try.ts";
 import { deadlineOf, finalIfLasting } from "./step-values.ts";
@@ -146,7 +147,8 @@ export class StepWork {
         await this.#recordLast(call, texts.stepStopped(name), 1);
         return true;
       }
-      this.#o.host.warn(texts.stoppedTooEarly(name));
+      this.#o.status.refuse(stoppedTooEarly(name));
+      return true;
     }
     const uses = call.policy?.uses;
     const early = uses && (await this.#takeLimits(call, uses));

@@ -26,6 +26,10 @@ export class UnrecordedCalls {
     this.#onEnd = onEnd;
   }
 
+  get isPending(): boolean {
+    return this.#queue.length > 0;
+  }
+
   add(act: () => unknown): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const settle = (end: FunctionEnd) =>
@@ -40,10 +44,10 @@ export class UnrecordedCalls {
     });
   }
 
-  /** Settles the first call if it has ended. Returns false if there is none, so that recorded outcomes may follow. */
+  /** Settles the first call if it has ended, and returns whether it has. */
   advance(): boolean {
     const [first] = this.#queue;
-    if (!first?.end) return first !== undefined;
+    if (!first?.end) return false;
     this.#queue.shift();
     this.#bursts.hasFailedRequest ||= "error" in first.end;
     if (first.burst) this.#bursts.open(first.burst);

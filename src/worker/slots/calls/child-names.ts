@@ -11,28 +11,57 @@ import { effectName } from "../../steps/effect-names.ts";
 import { hashInputs } from "../../steps/invoke-inputs.ts";
 import type { EffectVerdict } from "../../steps/step-call.ts";
 import { digestOf, Ranks } from "./call-keys.ts";
-import { declared, noteRejection, type EffectPorts } from "./tracking.ts";
+import { declared, noteRejection, type EffectPorts, type Track } from "./tracking.ts";
 
 export interface ChildCall {
   readonly task: unknown;
   readonly input: unknown;
   readonly options: unknown;
   readonly isMany: boolean;
+  /** The call resolves to the job's result, and not to a handle. */
+  readonly isAwaited?: boolean;
 }
+
+export interface ChildIdentity {
+  readonly task: string;
+  /** It is the same for equal calls. Job histories keep a hash of it, so its derivation must not change. */
+  readonly text: string;
+  /** The text does not cover the inputs of this map, which are not known until the map reads them. */
+  readonly isLazy: boolean;
+}
+
+/** Returns undefined for an invalid task, which the submit rejects. */
+export function identityOfChild(call: ChildCall): ChildIdentity | undefined {
+  const { name }: { name?: unknown } = Object(call.task);
+  if (!isStepName(name)) return undefined;
+  const inputs = hashInputs(call, encodeValue);
+  const options = hashInputs({ input: identifying(call.options), isMany: false }, encodeValue);
+  return { task: name, text: [name, inputs, options].join(), isLazy: call.isMany && !inputs };
+}
+
+export interface DeclaredChild {
+  /** The submit must wait for it. */
+  readonly verdict: Promise<EffectVerdict> | undefined;
+  /** Tracks the submit, whose method is "submit", and the calls of its handle. */
+  readonly track: Track;
+}
+
+/** A replay makes these calls as often as the first run did, unlike the reads of a stream or of a job's state. */
+const orderedMethods = new Set(["submit", "result", "results", "outcome", "wait"]);
 
 export class ChildNames {
   readonly #ranks = new Ranks();
 
-  /** The submit must wait for the returned promise. Returns undefined for an invalid task, which the submit rejects. */
-  declare(call: ChildCall, effects: EffectPorts): Promise<EffectVerdict> | undefined {
-    const { name }: { name?: unknown } = Object(call.task);
-    if (!isStepName(name)) return undefined;
-    const options = hashInputs({ input: identifying(call.options), isMany: false }, encodeValue);
+  declare({ task, text }: ChildIdentity, effects: EffectPorts): DeclaredChild {
     // The key keeps the name from revealing a short input.
-    const salt = effects.keyOf(receiptsName);
-    const digest = digestOf([salt, name, hashInputs(call, encodeValue), options].join());
+    const digest = digestOf(`${effects.keyOf(receiptsName)},${text}`);
     const ranked = digestOf(`${digest}#${this.#ranks.next(digest)}`);
-    return declared(effects, effectName("child", name, ranked), true);
+    const name = effectName("child", task, ranked);
+    return {
+      verdict: declared(effects, name, true),
+      track: (call, method = "") =>
+        effects.track(orderedMethods.has(method) ? effects.inOrder(call, name, method) : call),
+    };
   }
 }
 

@@ -1,7 +1,8 @@
 // Keeps the answers to a task's enqueues among its step records, so that a repeat needs no request (I24). The derived
 // id of a job is not enough, because it is freed when that job expires, is deleted, or loses the id to `reuseId`.
 //
-// - Receipts are piggybacked on step requests. Only an attempt that fails or halts sends a separate request for them.
+// - Receipts are piggybacked on step requests. A separate request is sent only by an attempt that fails or halts, and
+//   for the receipt of a detached submit.
 // - A step that has finished is not repeated, so its receipts are never recorded.
 // - If a receipt is lost in a crash or exceeds the limit, only the job's id protects against a duplicate.
 
@@ -16,6 +17,8 @@ const keyChars = 16;
 const flushMs = 2_000;
 /** The placeholder step name for receipts that count only once the function has continued past them. */
 const provisional = "..";
+/** The placeholder for receipts that get a request of their own. No step has an empty name. */
+const urgent = "";
 
 export class Receipts {
   readonly #send: StepPort["exchange"];
@@ -30,6 +33,8 @@ export class Receipts {
   #requests = 0;
   #writing: Promise<unknown> | undefined;
   #flushing: Promise<unknown> | undefined;
+  /** The write that will take the next urgent receipts. */
+  #urging: Promise<unknown> | undefined;
 
   constructor(send: StepPort["exchange"]) {
     this.#send = send;
@@ -67,10 +72,24 @@ export class Receipts {
     this.add(provisional, key, answer);
   }
 
+  /** Resolves when the receipt is recorded, or cannot be. Concurrent calls share a request. */
+  async addNow(key: string, answer: string): Promise<void> {
+    this.add(urgent, key, answer);
+    if (!this.#unsent.has(urgent)) return;
+    await (this.#urging ??= this.#writeAlone(() => {
+      this.#urging = undefined;
+      return this.#take(urgent);
+    }));
+  }
+
   /** Sends a request of the steps. */
   exchange(request: StepRequest): Promise<StepAnswer> {
     const { add, after, wait } = request;
-    if (add) return this.#flushing?.then(() => this.#write(request)) ?? this.#write(request);
+    if (add) {
+      const writing = this.#flushing?.then(() => this.#write(request)) ?? this.#write(request);
+      this.#writing = writing;
+      return writing;
+    }
     const answer = this.#send(request);
     if (after === 0 && !wait) this.#reading ??= answer;
     return answer;
@@ -80,23 +99,29 @@ export class Receipts {
   flush(end: "failure" | "halt"): Promise<void> | undefined {
     if (end === "failure") this.#unsent.delete(provisional);
     if (this.#unsent.size === 0) return undefined;
-    const request = { after: Number.MAX_SAFE_INTEGER, version: 2 } as const;
-    const add = asksOf([...this.#unsent.keys()].flatMap((step) => this.#take(step)));
-    const flushing = Promise.allSettled([this.#writing, this.#flushing])
-      .then(() => this.#write({ ...request, add }))
-      // The outcome of the attempt does not depend on its receipts.
-      .catch(() => {});
-    this.#flushing = flushing;
+    const lines = [...this.#unsent.keys()].flatMap((step) => this.#take(step));
+    const flushing = this.#writeAlone(() => lines);
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, flushMs);
       void flushing.then(() => resolve(clearTimeout(timer)));
     });
   }
 
+  /** Never rejects, because the outcome of the attempt does not depend on its receipts. */
+  #writeAlone(linesOf: () => string[]): Promise<unknown> {
+    const write = async () => {
+      const add = asksOf(linesOf());
+      const request = { after: Number.MAX_SAFE_INTEGER, version: 2, add } as const;
+      if (add.length > 0) await this.#send({ ...request, request: ++this.#requests });
+    };
+    const earlier = Promise.allSettled([this.#writing, this.#flushing]);
+    return (this.#flushing = earlier.then(write).catch(() => {}));
+  }
+
   #write(request: StepRequest): Promise<StepAnswer> {
     const { add: own = [] } = request;
     const add = this.#unsent.size === 0 ? own : [...asksOf(this.#dueWith(own)), ...own];
-    return (this.#writing = this.#send({ ...request, add, request: ++this.#requests }));
+    return this.#send({ ...request, add, request: ++this.#requests });
   }
 
   #dueWith(asks: readonly StepAsk[]): string[] {

@@ -23,7 +23,7 @@ export interface SkeinPorts {
   /** A replica has no result that could reference a file, so its `put` uploads to the cluster. */
   readonly isReplica: boolean;
   readonly use: Use;
-  /** Like `use`, for a call that may create a child. */
+  /** Like `use`, for a call that may create a child. It tracks that call itself. */
   readonly submit: <Result>(
     call: ChildCall,
     act: (skein: Skein) => Result,
@@ -42,9 +42,8 @@ const ownSignatures = {
 } as const;
 
 export function skeinProxy(ports: SkeinPorts): Skein {
-  const { files, track } = ports;
+  const { files, track, submit } = ports;
   const use: Use = (act) => trackDeeply(ports.use(act), track);
-  const submit: SkeinPorts["submit"] = (call, act) => trackDeeply(ports.submit(call, act), track);
   const whileRunning = <T>(act: () => Promise<T>) => trackCall(ports.whileRunning(act), track);
   const put: Skein["put"] = (source, options) =>
     whileRunning(() => files.put(capture(source), capture(options)));
@@ -70,7 +69,7 @@ export function skeinProxy(ports: SkeinPorts): Skein {
     },
     run: (task, value, given) => {
       const [input, options] = [capture(value), capture(given)];
-      return submit({ task, input, options, isMany: false }, (skein) =>
+      return submit({ task, input, options, isMany: false, isAwaited: true }, (skein) =>
         skein.run(task, input, options),
       );
     },

@@ -3,7 +3,12 @@
 
 export { checkedClient } from "../../../client/checked-client.ts";
 export { offerAttempts } from "../../../client/named/attempt-connection.ts";
-export { callsInTask, offerCalls, senderFields } from "../../../client/named/calls-in-task.ts";
+export {
+  callingTask,
+  callsInTask,
+  offerCalls,
+  senderFields,
+} from "../../../client/named/calls-in-task.ts";
 export type { CallingTask, SenderFields } from "../../../client/named/calls-in-task.ts";
 export { namedCalls, namedCallsOf } from "../../../client/named/named-calls.ts";
 export type { HasNamedCalls, NamedCalls } from "../../../client/named/named-calls.ts";

@@ -29,7 +29,7 @@ import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
 import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls, SenderFields } from "./slot-sdk.ts";
 import { declared, type EffectPorts, type Track, trackCall, trackStream } from "./tracking.ts";
 
-export interface ProducingAttempt extends EffectPorts {
+export interface ProducingAttempt extends Omit<EffectPorts, "inOrder"> {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
   /** Whether the attempt runs a batch, whose keys change when an input leaves it or joins another. */
@@ -50,6 +50,12 @@ type Answer = Enqueued & { readonly tenantFrom?: KeySource };
 type Receipt = Answer & { readonly tenant?: string | undefined };
 
 type Send = (jobs: readonly JobToEnqueue[]) => Promise<readonly Enqueued[]>;
+
+interface DetachedJob {
+  /** Resolves to the id of the new job. */
+  readonly submit: () => Promise<string>;
+  readonly isCancelled: (id: string) => Promise<boolean>;
+}
 
 /** One try of a step, or the code outside steps. */
 interface Scope {
@@ -288,6 +294,31 @@ export class TaskProducer {
   }
 
   // ── other calls ────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Call this when the task makes a detached submit. The returned function resolves to the id of its job. A replay gets
+   * the same job in any case. A retry gets it only if `exactInput` is known and equal, and the job was not cancelled.
+   */
+  detachedJob(identity: string, exactInput: string | undefined) {
+    const { receipts, isRepeat, delayEnd } = this.#attempt;
+    const scope = this.#scope();
+    const keys = this.#keysOf(scope);
+    const next = (text: string) => keys.next(keys.digestOf(`detached ${text}`));
+    const ofReplay = scope.step === outsideSteps ? next(identity) : undefined;
+    const ofRetry = exactInput && next(identity + exactInput);
+    const findOrSubmit = async ({ submit, isCancelled }: DetachedJob) => {
+      if (!ofRetry) return submit();
+      if (isRepeat) await this.#readReceipts();
+      const earlier = receipts.find(ofRetry);
+      if (earlier !== undefined && !(await isCancelled(earlier))) return earlier;
+      const id = await submit();
+      // Unlike an enqueued job, this one has no derived id that would protect it after a crash.
+      await receipts.addNow(ofRetry, id);
+      return id;
+    };
+    return (job: DetachedJob): Promise<string> =>
+      delayEnd(ofReplay ? this.#changeOnce(ofReplay, () => findOrSubmit(job)) : findOrSubmit(job));
+  }
 
   #handle(job: JobCalls): JobCalls {
     const { task, id } = job;

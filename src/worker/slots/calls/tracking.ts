@@ -6,8 +6,8 @@ import { handledIf } from "../../../lib/handled.ts";
 import type { EffectVerdict } from "../../steps/step-call.ts";
 import { isOfEndedAttempt } from "./attempt-over.ts";
 
-/** Settles as the call does. Call it before the function yields to the event loop. */
-export type Track = <T>(call: Promise<T>) => Promise<T>;
+/** Settles as the call does. Call it before the function yields to the event loop. Only a child's calls name their method. */
+export type Track = <T>(call: Promise<T>, method?: string) => Promise<T>;
 
 /** What an attempt's submits and enqueues need of its steps. */
 export interface EffectPorts {
@@ -16,6 +16,8 @@ export interface EffectPorts {
   readonly keyOf: (step: string) => string;
   /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
   readonly declare: (name: string, isIdempotent: boolean) => Promise<EffectVerdict> | undefined;
+  /** As `StepRun.inOrder`. */
+  readonly inOrder: <T>(request: Promise<T>, effect: string, method: string) => Promise<T>;
   /** Call this when a declared effect throws. */
   readonly failed: (name: string, error: unknown) => void;
 }
@@ -23,7 +25,11 @@ export interface EffectPorts {
 /** The errors with which the steps have rejected effects. The attempt fails with such an error anyway. */
 const rejections = new WeakSet<object>();
 
-export function declared({ declare }: EffectPorts, name: string, isIdempotent: boolean) {
+export function declared(
+  { declare }: Pick<EffectPorts, "declare">,
+  name: string,
+  isIdempotent: boolean,
+) {
   return noteRejection(declare(name, isIdempotent));
 }
 
@@ -33,18 +39,19 @@ export function noteRejection(declaring: Promise<EffectVerdict> | undefined) {
 }
 
 /** A call that the task has not awaited yet must not end the process only because its attempt is ending. */
-export function trackCall<T>(call: Promise<T>, track: Track): Promise<T> {
+export function trackCall<T>(call: Promise<T>, track: Track, method?: string): Promise<T> {
   return handledIf(
-    track(call),
+    track(call, method),
     (error) => isOfEndedAttempt(error) || rejections.has(Object(error)),
   );
 }
 
 /** Also tracks the calls of the handle or the stream that the call resolves to. */
-export function trackDeeply<T>(call: Promise<T>, track: Track): Promise<T> {
+export function trackDeeply<T>(call: Promise<T>, track: Track, method?: string): Promise<T> {
   return trackCall(
     call.then((value) => withTracking(value, track)),
     track,
+    method,
   );
 }
 
@@ -92,15 +99,26 @@ function trackingPrototype(original: object): object {
   )) {
     if (typeof method !== "function" || name === "constructor") continue;
     const value = function (this: object, ...given: unknown[]): unknown {
-      const [result, track]: [unknown, Track | undefined] = [
-        method.apply(this, given),
-        handleTracks.get(this),
-      ];
-      if (!track) return result;
-      return result instanceof Promise ? trackDeeply(result, track) : withTracking(result, track);
+      const track = isInMethod ? undefined : handleTracks.get(this);
+      if (!track) return method.apply(this, given);
+      const result = inMethod((): unknown => method.apply(this, given));
+      if (result instanceof Promise) return trackDeeply(result, track, name);
+      return withTracking(result, track);
     };
     Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }
   trackingPrototypes.set(original, prototype);
   return prototype;
+}
+
+/** A method of a handle may call another one, which must not count as a second request. */
+let isInMethod = false;
+
+function inMethod<T>(act: () => T): T {
+  isInMethod = true;
+  try {
+    return act();
+  } finally {
+    isInMethod = false;
+  }
 }

@@ -1,0 +1,206 @@
+// A task that runs again gets the same job from each submit, and sees its children end in the same order (F2, F3, Q10).
+
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
+import { startHosted } from "./hosted.ts";
+
+/** `run` counts from 1, across attempts. */
+type Program = (ctx: TaskContext, run: number) => Promise<unknown>;
+
+let program: Program;
+let runs = 0;
+let gates = new Map<string, PromiseWithResolvers<void>>();
+const gate = (name: string) => gates.getOrInsertComputed(name, () => Promise.withResolvers());
+const pass = (name: string) => gate(name).promise;
+const open = (name: string) => gate(name).resolve();
+
+const ownId = defineTask({ name: "ownId", run: (_: unknown, ctx) => ctx.job });
+const gated = defineTask({ name: "gated", run: (name: string) => pass(name).then(() => name) });
+let arrivals = 0;
+const meet = defineTask({
+  name: "meet",
+  run: (count: number) => (++arrivals === count ? open("all") : pass("all")),
+});
+const parent = defineTask({
+  name: "parent",
+  retry: { attempts: 4, backoff: 0 },
+  run: (_: null, ctx) => program(ctx, ++runs),
+});
+
+let cluster: Awaited<ReturnType<typeof startHosted>>;
+beforeAll(async () => {
+  cluster = await startHosted([parent, ownId, gated, meet]);
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+function fail(): never {
+  throw new Error("planned");
+}
+
+async function resultOf(given: Program): Promise<unknown> {
+  [program, runs, gates] = [given, 0, new Map()];
+  const { id } = await cluster.worker.jobs.enqueue("parent", null);
+  return cluster.worker.jobs.job("parent", id).result();
+}
+
+/** Returns what the program has found in its first attempt, and in a replay after a later step. */
+async function inBothRuns(find: Program): Promise<unknown[]> {
+  const found: unknown[] = [];
+  await resultOf(async (ctx, run) => {
+    found.push(await find(ctx, run));
+    await ctx.step("next", () => {});
+    if (run === 1) fail();
+  });
+  return found;
+}
+
+describe("equal submits", () => {
+  test("keep their children, although a later call is ready to be sent first", async () => {
+    const [first, replayed] = await inBothRuns(async ({ skein }, run) => {
+      // A map needs longer to prepare its request.
+      const ways = [() => skein.map(ownId, [0]), () => skein.submit(ownId, 0)];
+      const handles = await Promise.all((run === 1 ? ways : ways.reverse()).map((way) => way()));
+      return handles.map(({ id }) => id);
+    });
+    expect(replayed).toEqual(first);
+  });
+
+  test("run concurrently", async () => {
+    await resultOf(({ skein }) => Promise.all([3, 3, 3].map((count) => skein.run(meet, count))));
+    expect([runs, arrivals]).toEqual([1, 3]);
+  });
+});
+
+describe("a replay has the same winner in a race", () => {
+  type Wait = (ctx: TaskContext, name: string) => Promise<unknown>;
+
+  /** In the first attempt, the loser ends after the race, and before the step that follows. */
+  async function decided(racers: Promise<unknown>[], loser: string) {
+    const winner = await Promise.race(racers);
+    open(loser);
+    await Promise.all(racers);
+    return winner;
+  }
+
+  test.each<[string, Wait]>([
+    ["runs", ({ skein }, name) => skein.run(gated, name)],
+    ["submits", ({ skein }, name) => skein.submit(gated, name).then((one) => one.result())],
+    ["maps", async ({ skein }, name) => (await (await skein.map(gated, [name])).results())[0]],
+  ])("of two %s", async (_, wait) => {
+    const winners = await inBothRuns((ctx) => {
+      open("fast");
+      return decided([wait(ctx, "slow"), wait(ctx, "fast")], "slow");
+    });
+    expect(winners).toEqual(["fast", "fast"]);
+  });
+
+  test.each(["child", "step"])("of a child and a step that the %s has won", async (winner) => {
+    const winners = await inBothRuns((ctx) => {
+      open(winner);
+      const step = ctx.step("own", () => pass("step").then(() => "step"));
+      const loser = winner === "child" ? "step" : "child";
+      return decided([ctx.skein.run(gated, "child"), step], loser);
+    });
+    expect(winners).toEqual([winner, winner]);
+  });
+
+  test("whose loser ends only after the attempt", async () => {
+    const winners = await inBothRuns(async ({ skein, unrecorded }, run) => {
+      open(run === 1 ? "fast" : "slow");
+      const [slow, fast] = [await skein.submit(gated, "slow"), await skein.submit(gated, "fast")];
+      if (run > 1) await unrecorded(() => cluster.skein.job(slow.id).wait());
+      return Promise.race([slow.result(), fast.result()]);
+    });
+    expect(winners).toEqual(["fast", "fast"]);
+  });
+
+  test("and an unrecorded call may await a child", async () => {
+    const found = await inBothRuns((ctx) => {
+      open("child");
+      const child = ctx.skein.run(gated, "child");
+      return ctx.unrecorded(() => child);
+    });
+    expect(found).toEqual(["child", "child"]);
+  });
+});
+
+describe("a detached submit", () => {
+  const later = { detached: true, delay: "1h" } as const;
+  const submit = async ({ skein }: TaskContext, input: unknown = 0) =>
+    (await skein.submit(ownId, input, later)).id;
+
+  /** Returns what the program has found in an attempt that then fails, and in the next one. */
+  async function inBothTries(find: Program): Promise<unknown[]> {
+    const found: unknown[] = [];
+    await resultOf(async (ctx, run) => {
+      found.push(await find(ctx, run));
+      if (run === 1) fail();
+    });
+    return found;
+  }
+
+  test.each<[string, Program]>([
+    ["one input", (ctx) => submit(ctx)],
+    ["an iterator", async ({ skein }) => (await skein.map(ownId, [1, 2].values(), later)).id],
+    [
+      "a job that is then cancelled",
+      async ({ skein }) => (await (await skein.submit(ownId, 0, later)).cancel()).id,
+    ],
+  ])("of %s is not repeated by a replay", async (_, find) => {
+    const [first, replayed] = await inBothRuns(find);
+    expect(replayed).toBe(first);
+  });
+
+  test("is not repeated by the next try of its step", async () => {
+    const ids: string[] = [];
+    await resultOf((ctx, run) =>
+      ctx.step("notify", async () => {
+        ids.push(await submit(ctx));
+        if (run === 1) fail();
+      }),
+    );
+    expect(ids).toEqual([ids[0], ids[0]]);
+  });
+
+  test("is matched by its input and its rank in a task without steps", async () => {
+    const lists = [
+      ["a", "b", "b"],
+      ["b", "c", "b"],
+    ];
+    const found = await inBothTries((ctx, run) =>
+      Promise.all((lists[run - 1] ?? []).map((input) => submit(ctx, input))),
+    );
+    const ids = found.flat();
+    expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 2, 1, 4, 2]);
+  });
+
+  test("returns a working handle of the earlier job", async () => {
+    const found = await inBothTries(async ({ skein }) => {
+      const { id, isNew, job } = await skein.submit(ownId, 0, later);
+      return [isNew, (await job.view()).id === id];
+    });
+    expect(found).toEqual([
+      [true, true],
+      [false, true],
+    ]);
+  });
+
+  test("creates a new job if the failed try has cancelled the first", async () => {
+    const [first, second] = await inBothTries(async ({ skein }) => {
+      const handle = await skein.submit(ownId, 0, later);
+      await handle.cancel();
+      return handle.id;
+    });
+    expect(second).not.toBe(first);
+  });
+
+  test("after a checkpoint does not get an equal job from before it", async () => {
+    const [first, second] = await inBothTries(async (ctx) => {
+      await ctx.lastCheckpoint();
+      const id = await submit(ctx);
+      await ctx.checkpoint(1, null);
+      return id;
+    });
+    expect(second).not.toBe(first);
+  });
+});
