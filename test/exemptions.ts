@@ -174,10 +174,6 @@ export const exemptions = {
   ],
   "new leader": ["reference/stalled-work.md", "The timer starts over at an election"],
   "last worker gone": ["runbooks.md", "Tasks are ready, but no worker accepts work."],
-  "isolated leader": [
-    "guarantees.md",
-    "A leader that is cut off from its workers keeps leading on SQLite or etcd if no standby can connect to it either.",
-  ],
   "standby that can read": [
     "reference/stalled-work.md",
     "A standby that can still read the journal stays ready while the leader's commits fail.",

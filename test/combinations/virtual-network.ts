@@ -18,6 +18,8 @@ export interface Partition {
   readonly direction: "inbound" | "outbound";
   /** Connections whose first request contains this text are not affected. */
   readonly spares?: string | undefined;
+  /** If set, only connections whose first request contains this text are affected. */
+  readonly only?: string;
 }
 
 class VirtualSocket extends Duplex {
@@ -70,9 +72,10 @@ class VirtualSocket extends Duplex {
   }
 
   get #isPartitioned(): boolean {
-    const { direction, spares } = this.listener?.partition ?? {};
+    const { direction, spares, only } = this.listener?.partition ?? {};
     if (direction !== (this.isAccepted ? "outbound" : "inbound")) return false;
     const request = (this.isAccepted ? this.peer : this)?.firstBytes;
+    if (only !== undefined) return request?.includes(only) === true;
     return spares === undefined || !request?.includes(spares);
   }
 

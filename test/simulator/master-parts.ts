@@ -4,6 +4,7 @@ import type { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import type { PerformingParts } from "../../src/master/deciding/perform.ts";
 import type { ReadGate } from "../../src/master/deciding/loop/read-gate.ts";
 import type { JournalTail } from "../../src/master/deciding/loop/tail.ts";
+import type { IsolationWatch } from "../../src/master/masters/leading/isolation-watch.ts";
 import type { ReachWatch } from "../../src/master/masters/leading/reach-watch.ts";
 import type { ProgressWatch } from "../../src/master/health/progress/progress-watch.ts";
 import type { SimDisk } from "./disk.ts";
@@ -28,6 +29,7 @@ export interface Parts extends PerformingParts {
   readonly tail: JournalTail;
   readonly watch: ClientWatch;
   readonly reachWatch: ReachWatch;
+  readonly isolationWatch: IsolationWatch;
   readonly gate: ReadGate;
   readonly progress: ProgressWatch;
   begin(): void;

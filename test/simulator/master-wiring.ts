@@ -8,6 +8,10 @@ import { handOverIfCutOff, offeredReach } from "../../src/master/masters/leading
 import { OutcomeHub } from "../../src/master/deciding/hub.ts";
 import { AbsentMasters } from "../../src/master/masters/leading/absences.ts";
 import { DigestDisputes } from "../../src/master/masters/leading/disputes.ts";
+import {
+  IsolationWatch,
+  type IsolationPorts,
+} from "../../src/master/masters/leading/isolation-watch.ts";
 import { Leadership } from "../../src/master/masters/leading/leadership.ts";
 import { ReachWatch } from "../../src/master/masters/leading/reach-watch.ts";
 import { admit } from "../../src/master/deciding/loop/admission.ts";
@@ -80,7 +84,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     loop,
     tail,
     leadership,
-    reachWatch: new ReachWatch(clock),
+    ...watchReach({ clock, log, loop }, () => parts),
     repair: wireRepair(world, life, loop),
     peers,
     sessions,
@@ -91,6 +95,18 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
   };
   return parts;
+}
+
+function watchReach(
+  ports: Pick<IsolationPorts, "clock" | "log" | "loop">,
+  parts: () => Parts,
+): Pick<Parts, "reachWatch" | "isolationWatch"> {
+  const leadership = () => parts().leadership;
+  const reach = () => offeredReach(parts()).reach;
+  return {
+    reachWatch: new ReachWatch(ports.clock),
+    isolationWatch: new IsolationWatch({ ...ports, leadership, reach }),
+  };
 }
 
 function createLeadership(
@@ -215,6 +231,7 @@ function createLoop(
       parts().planner?.stop();
       parts().store?.deposed();
     },
+    isApart: () => parts().isolationWatch.isApart,
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
     admit(request, turn) {
@@ -288,8 +305,11 @@ function createPeers(
       });
     },
     onLeaderGone: (term) => parts().leadership.gone(term),
+    onFollowing: (isLinked) =>
+      isLinked ? parts().isolationWatch.connected() : parts().isolationWatch.separated(),
     onAppended: (notification) => parts().tail.notified(notification),
     onHello: ({ id, incarnation, addresses, levels }) => {
+      parts().isolationWatch.connected();
       const request = { kind: "joinMaster", id, incarnation, addresses, levels } as const;
       parts().loop.request(request, 256, () => {});
     },

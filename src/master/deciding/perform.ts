@@ -14,7 +14,7 @@ import { reportUnreadEvents } from "../workers/unread-events.ts";
 /** The parts that perform a batch. Those that use the disk are narrowed to the methods that the simulator fakes. */
 export type PerformingParts = Pick<
   Master,
-  "loop" | "leadership" | "repair" | "peers" | "sessions" | "hub" | "log"
+  "loop" | "leadership" | "isolationWatch" | "repair" | "peers" | "sessions" | "hub" | "log"
 > & {
   readonly journal: Pick<Master["journal"], "trim" | "notes">;
   readonly archive: Pick<Master["archive"], "add" | "steps">;
@@ -65,6 +65,7 @@ export function perform(
   loop.peek((state) => {
     if (state.leader) confirmMaster(master, state, state.leader.incarnation);
     leadership.applied(state, rare);
+    if (durable.elected) master.isolationWatch.elected(state.term);
     if (durable.elected || rare.some(({ kind }) => kind === "elected" || kind === "resigned")) {
       peers.followed(state.leader);
     }

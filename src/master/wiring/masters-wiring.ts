@@ -11,6 +11,7 @@ import {
   handOverIfCutOff,
   offeredReach,
 } from "../masters/leading/hand-over.ts";
+import { IsolationWatch } from "../masters/leading/isolation-watch.ts";
 import { Leadership } from "../masters/leading/leadership.ts";
 import { ReachWatch } from "../masters/leading/reach-watch.ts";
 import { RouterWatch } from "../masters/leading/router-watch.ts";
@@ -95,14 +96,22 @@ function pollNow({ tail, clock }: Master, done: (answered: boolean) => void): vo
 
 export function wirePeers(
   wiring: Wiring,
-): Pick<Master, "peers" | "presence" | "absences" | "router" | "reachWatch"> {
+): Pick<Master, "peers" | "presence" | "absences" | "router" | "reachWatch" | "isolationWatch"> {
+  const { clock, log, loop, parts } = wiring;
   const ports = peersPorts(wiring);
   return {
     peers: new Peers(ports),
     presence: wirePresence(wiring, ports),
     absences: wireAbsences(wiring),
-    router: new RouterWatch(wiring.clock),
-    reachWatch: new ReachWatch(wiring.clock),
+    router: new RouterWatch(clock),
+    reachWatch: new ReachWatch(clock),
+    isolationWatch: new IsolationWatch({
+      clock,
+      log,
+      loop,
+      leadership: () => parts().leadership,
+      reach: () => offeredReach(parts()).reach,
+    }),
   };
 }
 
@@ -145,12 +154,19 @@ function peersPorts(wiring: Wiring): PeersPorts {
       return peerDial(wiring)(nearest(address), events);
     },
     onLeaderGone: (term) => parts().leadership.gone(term),
+    onFollowing: (isConnected) => {
+      const { isolationWatch, presence } = parts();
+      // An announcement in the database serves as well as a connection.
+      if (isConnected || presence) isolationWatch.connected();
+      else isolationWatch.separated();
+    },
     onAppended: (notification) => {
       parts().tail.notified(notification);
       parts().health.monitor.heardStopped(notification.stopped);
     },
     stoppedAlerts: () => parts().health.monitor.stopped,
     onHello: ({ id, incarnation, addresses, levels }) => {
+      parts().isolationWatch.connected();
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
     },

@@ -31,6 +31,7 @@ import type { AddressPublisher } from "../masters/address-publisher.ts";
 import type { AbsentMasters } from "../masters/leading/absences.ts";
 import type { KeyWatch } from "../masters/leading/key-watch.ts";
 import type { Leadership } from "../masters/leading/leadership.ts";
+import type { IsolationWatch } from "../masters/leading/isolation-watch.ts";
 import type { ReachWatch } from "../masters/leading/reach-watch.ts";
 import type { RouterWatch } from "../masters/leading/router-watch.ts";
 import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
@@ -152,6 +153,8 @@ export interface Master {
   readonly router: RouterWatch;
   /** Tracks whether more workers reach a standby than this leader. */
   readonly reachWatch: ReachWatch;
+  /** Tracks whether more workers reach this standby than a leader that it cannot reach. */
+  readonly isolationWatch: IsolationWatch;
   /** Turns a master's address in the journal into the one that processes on this machine should dial. */
   readonly nearest: (address: string) => string;
   /** The files that a new master copies from this one. */

@@ -4,7 +4,7 @@
 // - Only traffic in both directions counts, because a worker that gets no response runs nothing.
 // - A worker that the leader rejects has reached it. Any other leader would reject it too.
 
-import type { State } from "../../core/state.ts";
+import type { State, Worker } from "../../core/state.ts";
 import { isSilent } from "../../core/workers/worker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -73,7 +73,8 @@ export class Reach {
         lastAt - firstAt >= limits.cutOffMs && !state.tokens.has(hash),
     );
     let unserved = applicants.length;
-    for (const id of ids) if (!isServed(state, id)) unserved++;
+    for (const id of ids)
+      if (!isServed(state.workers.get(state.workerNumbers.get(id) ?? 0))) unserved++;
     return { workers: ids.size + applicants.length, unserved };
   }
 
@@ -100,7 +101,11 @@ function isTwoWay({ phase, openedAt, heardAt }: WorkerSession, now: number): boo
   return phase !== "greeted" || heardAt - openedAt > limits.suspectAfterMs;
 }
 
-function isServed({ workers, workerNumbers }: State, id: string): boolean {
-  const worker = workers.get(workerNumbers.get(id) ?? 0);
+/** How many workers reach the leader, according to the journal. */
+export function servedWorkers({ workers }: State): number {
+  return [...workers.values()].filter(isServed).length;
+}
+
+function isServed(worker: Worker | undefined): boolean {
   return !!worker && worker.state !== "lost" && worker.state !== "gone" && !isSilent(worker);
 }

@@ -105,8 +105,8 @@ export const masterLimits = {
   journalOutageMs: 5_000,
   /**
    * How long clearly more workers may reach a standby than the leader.
-   * A leader that has recently handed over for this reason waits longer, up to an hour.
-   * @reached The leader hands over to that standby.
+   * A master that has recently moved the lead for this reason waits longer, up to an hour.
+   * @reached That standby takes over.
    */
   cutOffMs: 5_000,
   /**

@@ -1,5 +1,6 @@
 // Plays a seed in which the leader loses its journal, or one direction of its network, until a user intervenes.
 
+import { limits } from "../../../src/protocol/limits.ts";
 import { peerPath } from "../../../src/protocol/routes.ts";
 import { exempt } from "../../exemptions.ts";
 import type { Random } from "../../simulator/random.ts";
@@ -15,6 +16,8 @@ import type { Stage } from "./work-faults.ts";
 const unreadyMs = 30_000;
 /** This outlasts the partition guard, which delays the loss of many workers. */
 const partitionMs = 120_000;
+/** By then, a leader has forgotten a master that does not connect. */
+const forgottenMs = limits.masterForgottenMs + 30_000;
 
 export function drawLayout(random: Random, standbyChance: number): Layout {
   const masters = random.chance(standbyChance) ? 2 : 1;
@@ -60,23 +63,24 @@ export async function playPartition(stage: Stage, random: Random, layout: Layout
   await pause(random.between(500, 3_000));
   report.say(`the leader's ${direction} traffic is lost, and ${kind}`);
   report.situations.push(`partition: ${direction}, ${kind}`);
-  const [leader] = site.masters;
+  const [leader, standby] = site.masters;
   if (leader) leader.server.partition = partition;
+  if (standby && link === "nothing") standby.server.partition = { direction, only: peerPath };
   oracle.mayReportStall = true;
-  if (layout.masters > 1 && !exempt("isolated leader", link === "nothing")) {
+  if (standby) {
     if (!(await oracle.within(partitionMs, () => oracle.isFinished)))
-      oracle.fail("avoidable stall", "The leader is unreachable, and has not yielded.");
+      oracle.fail("avoidable stall", "The leader is unreachable, and has not been replaced.");
   } else if (
     !(await oracle.within(partitionMs, () => oracle.isFinished || !isHealthy(oracle.verdict)))
   ) {
     oracle.fail("silent stall", "A partition.");
-  } else if (layout.masters > 1) {
-    const hasYielded = await oracle.within(partitionMs, () => oracle.isFinished);
-    report.situations.push(`isolated leader: ${hasYielded ? "replaced" : "keeps leading"}`);
   }
   await pause(random.pick([0, 0, 40_000]));
+  if (standby && link === "nothing") await pause(forgottenMs);
+  if (standby && standby.parts.loop.peek(({ term }) => term) > 2)
+    oracle.fail("avoidable stall", "The lead has returned to the unreachable master.");
   report.say("the partition heals");
-  leader?.server.heal();
+  for (const { server } of site.masters) server.heal();
   await oracle.expectRecovery();
 }
 

@@ -1,6 +1,6 @@
 // A short run of the faults that never heal. The sweep has more seeds, and shows that they find the faults of past releases.
 
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import type { SeedResult } from "../report.ts";
 import { failuresIn, runSeeds, seedsFrom } from "../run.ts";
 
@@ -60,18 +60,12 @@ test.each([
   expect(situations).toContainEqual(expect.stringContaining(wanted));
 });
 
-// A known fault.
-describe("a leader that neither its workers nor its standby can reach", () => {
-  const ends = () =>
-    results.flatMap(({ situations }) => situations.filter((one) => one.startsWith("isolated")));
-
-  test("keeps leading", () => {
-    expect(ends()).toContain("isolated leader: keeps leading");
-  });
-
-  test.fails("is replaced by the standby", () => {
-    expect(ends()).not.toContain("isolated leader: keeps leading");
-  });
+test("a leader that neither its workers nor its standby can reach is replaced, and stays so", () => {
+  const isolated = results.filter(({ situations }) =>
+    situations.some((one) => one.includes("nothing joins the masters")),
+  );
+  expect(isolated).not.toEqual([]);
+  expect(failuresIn(isolated)).toEqual([]);
 });
 
 test("a seed has the same trace, whichever seeds ran before it", () => {

@@ -48,6 +48,19 @@ describe("a candidate", () => {
     expect([won, place.appended.length]).toEqual([[5], 1]);
   });
 
+  test("bids again without a wait once a live leader has overtaken it twice", () => {
+    const overtake = () => {
+      candidacy.followed(next++);
+      place.answer({ kind: "conflict" });
+    };
+    candidacy.campaign();
+    overtake();
+    expect(place.inFlight).toBe(false);
+    place.clock.pass(1_000);
+    overtake();
+    expect(composed.map(({ index }) => index)).toEqual([5, 6, 7]);
+  });
+
   test("stands again in a later term", () => {
     candidacy.campaign();
     place.answer({ kind: "appended" });

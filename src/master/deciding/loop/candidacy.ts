@@ -42,6 +42,9 @@ export class Candidacy {
   /** The response to an append of the batch was lost. */
   #unsure = false;
   #tries = 0;
+  /** The index of the latest try, and how many tries of this candidacy another master's batch has overtaken. */
+  #index = 0;
+  #overtaken = 0;
   /** The latest refusal of this candidacy, which is logged only once. */
   #refusal = "";
 
@@ -61,6 +64,7 @@ export class Candidacy {
   campaign(): void {
     this.#isCandidate = true;
     this.#refusal = "";
+    this.#overtaken = 0;
     this.go();
   }
 
@@ -78,6 +82,7 @@ export class Candidacy {
 
   go(): void {
     if (!this.#isCandidate || this.#onItsWay || !this.#ports.ready()) return;
+    this.#index = this.#ports.next();
     if (this.#batch !== null && this.#batch.index < this.#ports.next())
       this.followed(this.#ports.next() - 1);
     if (this.#batch !== null) return this.#append(this.#batch);
@@ -120,11 +125,13 @@ export class Candidacy {
   #retry(): void {
     this.#onItsWay = true;
     this.#ports.poll(() => {
-      const waitMs = exponentialMs(this.#tries, backoff);
-      this.#ports.clock.after(waitMs, () => {
+      const again = () => {
         this.#onItsWay = false;
         this.go();
-      });
+      };
+      // A dead leader has at most one append in flight. Against a live one (L8), any wait makes the next bid stale too.
+      if (this.#ports.next() > this.#index && ++this.#overtaken > 1) again();
+      else this.#ports.clock.after(exponentialMs(this.#tries, backoff), again);
     });
   }
 }

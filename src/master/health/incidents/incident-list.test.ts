@@ -27,6 +27,12 @@ describe("a leader that did not resign", () => {
     expect((await story.incidents())[0]?.until).toBeNull();
   });
 
+  test("is not said to have died if it was replaced because it was isolated", async () => {
+    const story = new Story("m1", "m2").at(100.1).elected("m2");
+    story.at(100.2).alert("WorkersSilent", "", { since: 95 });
+    expect((await story.lines()).join()).toContain("it died or became unreachable");
+  });
+
   test("only stood still if the same process runs again", async () => {
     const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 }).at(105);
     story.running = { m1: 1, m2: 1 };

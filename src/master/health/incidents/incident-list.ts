@@ -62,7 +62,8 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const takeovers = takeoversIn(ofMasters);
   const arrivals = await sources.arrivals(takeovers.slice(-takeoversRead).flatMap(batchesOf));
   const absences = alerts.filter(({ kind }) => kind === "MasterAway");
-  const evidence = { ...sources, arrivals, absences };
+  const silences = alerts.filter(({ kind }) => kind === "WorkersSilent");
+  const evidence = { ...sources, arrivals, absences, silences };
   const leaders = takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []);
   const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...alerts.map(stallAsSilence)];
   return {

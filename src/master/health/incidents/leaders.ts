@@ -37,6 +37,8 @@ export interface LeaderEvidence {
   readonly down: ReadonlySet<string>;
   /** The `MasterAway` alerts, oldest first. */
   readonly absences: readonly Finding[];
+  /** The `WorkersSilent` alerts. A master that has replaced an isolated leader records one immediately. */
+  readonly silences: readonly Finding[];
   /** When the newest batch was created. The absence of later rows proves nothing, because the journal may be stalled. */
   readonly now: number;
 }
@@ -176,8 +178,11 @@ function fateOf(
   // A live standby would have taken over, so it must have been down too.
   const areAllDown = nextIsNew && standbys.length > 0 && (gap ?? 0) >= limits.standAfterMs;
   if (areAllDown) return { fate: "all", back };
-  // A standby takes over this soon only if it has found the leader's port closed.
-  const hasExited = gap !== null && gap < limits.leaseMs;
+  // A standby takes over this soon only if it has found the leader's port closed, or the leader isolated.
+  const wasIsolated = evidence.silences.some(
+    ({ recorded }) => recorded >= next.wall && recorded - next.wall < limits.leaseMs,
+  );
+  const hasExited = gap !== null && gap < limits.leaseMs && !wasIsolated;
   const isRunningAgain = evidence.running.has(old.master);
   return { fate: hasRestarted || hasExited || isRunningAgain ? "died" : "gone", back };
 }

@@ -5,12 +5,12 @@
 import type { Actor } from "../../../core/audit.ts";
 import type { Answer } from "../../../core/refusal.ts";
 import { delay } from "../../../lib/abort.ts";
-import { limits } from "../../../protocol/limits.ts";
 import type { PeerStanding } from "../../../protocol/peer-messages.ts";
 import { plural } from "../../../text/format.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Standby } from "../peers/peer-ports.ts";
 import type { AnnouncedStandby } from "../peers/presence.ts";
+import { cutOffAlert } from "./reach-watch.ts";
 
 type SteppingDown = Pick<Master, "leadership" | "database" | "presence"> & {
   readonly isLeaving?: boolean;
@@ -87,12 +87,7 @@ export function handOverIfCutOff(
   const workers = plural(standby.reach?.unserved ?? 0, "worker");
   const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore began a hand-over.`;
   log.warn(text);
-  // The hand-over ends the workers' silence before it has lasted long enough to raise an alert, which would hide the
-  // cause.
-  const since = Math.floor(clock.wall()) - limits.cutOffMs;
-  const hint = "skein master list";
-  const alert = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
-  loop.request({ kind: "setAlert", alert, until: null }, 512, () => {
+  loop.request(cutOffAlert(text, clock.wall()), 512, () => {
     if (!loop.leads || loop.peek((state) => state.term) !== term) return;
     void stepDown(master, standby.id).then((answer) => {
       if (!answer.ok) return log.warn("failed to hand over", { why: answer.message });

@@ -142,6 +142,15 @@ describe("a follower stands", () => {
     expect(isCandidate).toBe(true);
   });
 
+  test("against an isolated leader although that keeps appending, until it is reached again (L8)", () => {
+    led();
+    leadership.challenge(true);
+    for (let batch = 0; batch < 3; batch++) follow();
+    expect(isCandidate).toBe(true);
+    leadership.challenge(false);
+    expect(isCandidate).toBe(false);
+  });
+
   test("of a higher rank only after those before it", () => {
     led();
     state.leader = leader("m3"); // m1 goes first

@@ -1,10 +1,12 @@
 // Detects that the workers can reach a standby, but not the leader (L8). Each standby reports in its `standing` message
-// how many workers reach it, so the same rule applies over a connection and through the database.
+// how many workers reach it, so the same rule applies over a connection and through the database. A standby
+// whose reports cannot arrive applies the rule itself (isolation-watch.ts).
 //
 // Leadership moves only to a master that clearly more workers can reach, so in a stable network it cannot move back. A
 // fault may also affect whichever master leads, as when only a leader's traffic overloads a link. A process that has
 // handed over therefore backs off, up to an hour, until it has led for a minute without a better standby.
 
+import type { SetAlertRequest } from "../../../core/alerts/set-alert.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { WorkerReach } from "../../../protocol/peer-messages.ts";
@@ -16,9 +18,9 @@ const gainPerLoss = 2;
 /** Each hand-over multiplies the next wait by this factor. */
 const backoffFactor = 4;
 const waitMsMax = 3_600_000;
-const settledMs = 60_000;
+export const settledMs = 60_000;
 /** Standbys report twice per second. After a longer pause, nothing is known about the time in between. */
-const pauseMs = 3_000;
+export const pauseMs = 3_000;
 
 /** Consecutive reports in which one standby was better placed. */
 interface Streak {
@@ -52,8 +54,7 @@ export class ReachWatch {
     const streak = this.#streaks.get(id);
     const since = streak && now - streak.lastAt <= pauseMs ? streak.since : now;
     this.#streaks.set(id, { since, lastAt: now });
-    const waitMs = Math.min(limits.cutOffMs * backoffFactor ** this.#yields, waitMsMax);
-    if (now - since < waitMs) return false;
+    if (now - since < cutOffWaitMs(this.#yields)) return false;
     this.#streaks.clear();
     return true;
   }
@@ -71,8 +72,21 @@ export class ReachWatch {
 }
 
 /** An unserved worker that also reaches the leader gains nothing from a hand-over. Assuming the largest overlap favors the leader. */
-function isBetterPlaced(theirs: WorkerReach, own: WorkerReach): boolean {
+export function isBetterPlaced(theirs: WorkerReach, own: WorkerReach): boolean {
   const gain = theirs.unserved - own.unserved;
   const loss = Math.max(0, own.workers + gain - theirs.workers);
   return gain > loss * gainPerLoss && gain > (own.workers + gain) * limits.brakeShare;
+}
+
+/** How long a standby must stay better placed, if this process has recently moved the lead that many times. */
+export function cutOffWaitMs(moves: number): number {
+  return Math.min(limits.cutOffMs * backoffFactor ** moves, waitMsMax);
+}
+
+/** The new leader ends the workers' silence before it has lasted long enough to raise an alert, which would hide the cause. */
+export function cutOffAlert(text: string, wall: number): SetAlertRequest {
+  const since = Math.floor(wall) - limits.cutOffMs;
+  const hint = "skein master list";
+  const alert = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
+  return { kind: "setAlert", alert, until: null };
 }

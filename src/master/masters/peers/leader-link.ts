@@ -87,6 +87,7 @@ export class LeaderLink {
   }
 
   tick(stall: number): void {
+    if (this.#leader) this.#ports.onFollowing?.(this.heardMs() < Infinity);
     const call = this.#call;
     if (!call?.welcome) return;
     call.heardAt += stall;

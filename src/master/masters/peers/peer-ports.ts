@@ -96,6 +96,8 @@ export interface PeersPorts {
   dial(address: string, events: DialEvents): PeerConnection<FromStandby>;
   /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
   onLeaderGone(term: number): void;
+  /** Standby: called on each tick while another master leads. */
+  onFollowing?(isLinked: boolean): void;
   /** Standby: the journal has grown to this index. */
   onAppended(notification: PeerAppended): void;
   /** Leader: the keys of the open alerts that it no longer finds. */
