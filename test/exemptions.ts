@@ -35,7 +35,7 @@ export const exemptions = {
   ],
   "unrecorded input": [
     "reference/steps.md",
-    "If such a part differs, the job continues with the new value, its log names the field, and a hosted worker emits a `problem`.",
+    'A job whose task declares that field, as in `changes: { inputs: ["input.token"] }`, continues with the new value, and its log names the field.',
   ],
   "tries after the end": [
     "reference/steps.md",

@@ -193,6 +193,9 @@ export interface TaskChanges {
   readonly removed?: readonly string[] | undefined;
   /** Each former name with its new one. A job that began earlier keeps the former name, with its value and its key. */
   readonly renamed?: Readonly<Record<string, string>> | undefined;
-  /** Calls of `invokeAll` whose inputs have a new form, but the same number and order. Their results are kept. */
+  /**
+   * Calls of `invokeAll` whose inputs have a new form, but the same number and order. Their results are kept. It also lists
+   * the fields, such as "input.token", that the task's schema may parse differently than when a job began.
+   */
   readonly inputs?: readonly string[] | undefined;
 }

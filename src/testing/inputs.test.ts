@@ -11,7 +11,7 @@ import { runTask } from "./run-task.ts";
 const complete = { depth: 300, maxArrayLength: null, maxStringLength: null, sorted: true };
 
 /** Returns the inputs of a first attempt, its replay and its undo, as text. */
-async function seenBy(schema: z.ZodType, given: unknown) {
+async function tried(schema: z.ZodType, given: unknown, declared: string[] = []) {
   const [inputs, warnings]: [string[], string[]] = [[], []];
   const spy = vi.spyOn(console, "error").mockImplementation((line) => warnings.push(line));
   onTestFinished(() => spy.mockRestore());
@@ -19,6 +19,7 @@ async function seenBy(schema: z.ZodType, given: unknown) {
   const task = defineTask({
     name: "flow",
     input: schema,
+    changes: { inputs: declared },
     async run(input, ctx) {
       record(input);
       await ctx.sleep("night", "1d");
@@ -26,7 +27,13 @@ async function seenBy(schema: z.ZodType, given: unknown) {
     },
     undo: record,
   });
-  await expect(runTask(task, given)).rejects.toThrow("the end");
+  const end = await runTask(task, given).catch((error: unknown) => error);
+  return { inputs, warnings, end };
+}
+
+async function seenBy(...call: Parameters<typeof tried>) {
+  const { inputs, warnings, end } = await tried(...call);
+  expect(end).toMatchObject({ message: expect.stringContaining("the end") });
   expect(inputs).toHaveLength(3);
   return { inputs, warnings };
 }
@@ -162,8 +169,11 @@ test.each<[string, z.ZodType, unknown, string]>([
     "input",
   ],
   ["one of 5,000 defaults", z.array(keyed), Array.from({ length: 5_000 }, () => ({})), "input"],
-])("%s is reported if it differs, and the job continues", async (_, schema, given, field) => {
-  const { warnings } = await seenBy(schema, given);
+])("%s parks the job if it differs, unless it is declared", async (_, schema, given, field) => {
+  const { inputs, end } = await tried(schema, given);
+  const hint = expect.stringContaining(`changes: { inputs: ["${field}"] }`);
+  expect([inputs.length, end]).toMatchObject([1, { code: "replay_diverged", hint }]);
+  const { warnings } = await seenBy(schema, given, [field]);
   const warning = expect.stringContaining(`parsed ${field} differently`);
   expect(warnings).toEqual([warning, warning]);
 });
@@ -176,7 +186,7 @@ test("new text in a list whose items have moved is not taken for a default", asy
       .optional(),
   });
   const schema = z.array(item).transform((all) => all.toReversed());
-  const { inputs } = await seenBy(schema, [{ token: "cipher" }, {}]);
+  const { inputs } = await seenBy(schema, [{ token: "cipher" }, {}], ["*"]);
   expect(new Set(inputs).size).toBe(3);
 });
 
@@ -188,7 +198,7 @@ test("the items of a list whose order varies keep their own instances", async ()
     { n: 1, shop: "one" },
     { n: 2, shop: "two" },
   ];
-  const { inputs, warnings } = await seenBy(schema, given);
+  const { inputs, warnings } = await seenBy(schema, given, ["input"]);
   for (const input of inputs) expect(input).toMatch(/n: 1,\s+shop: URL \{[^}]*one/);
   expect(warnings).toEqual([expect.stringContaining("parsed input differently")]);
 });
@@ -206,7 +216,7 @@ test("a replay does not write into an object that a transform shares with other 
   expect([new Set(inputs).size, plans.gold.cents]).toEqual([1, calls]);
 });
 
-test("whatever a schema returns, a replay gets the first value or reports a difference", async () => {
+test("whatever a schema returns, a replay gets the first value or is parked", async () => {
   const key = fc.constantFrom("a", "b", "0");
   const values = [fc.constantFrom("", "a", "b", 0, 1, true, null)];
   const json = fc.anything({ key, values, maxDepth: 3, maxKeys: 3 });
@@ -215,8 +225,9 @@ test("whatever a schema returns, a replay gets the first value or reports a diff
   const holds = async (given: unknown, first: unknown, later: unknown) => {
     let parses = 0;
     const schema = z.any().transform(() => (parses++ === 0 ? first : later));
-    const { inputs, warnings } = await seenBy(schema, given);
-    expect(new Set(inputs).size === 1 || warnings.length > 0).toBe(true);
+    const { inputs, end } = await tried(schema, given);
+    expect(new Set(inputs).size).toBe(1);
+    expect(inputs).toHaveLength(Object(end).code === "replay_diverged" ? 1 : 3);
   };
   await fc.assert(fc.property(json, parsed, parsed, holds), { numRuns: 200 });
 });

@@ -328,11 +328,14 @@ export async function validatedInput(
     (value) => schema["~standard"].validate(value),
     decode(json),
   );
-  const source = { code: () => "test", given: () => decode(json), warn };
+  const mayChange = task.changes?.inputs;
+  const source = { code: () => "test", given: () => decode(json), mayChange, warn };
   const issues = validated.issues ? issuesText(validated.issues) : "";
   const parsed = new ParsedInput(source, validated.issues ? { issues } : validated);
   const restored = parsed.restore(port && inputRecordIn(port.records), undoneRecord);
   if ("value" in restored) return { input: restored.value, parsed };
+  if ("refusal" in restored)
+    return trial.flow?.park(restored.refusal) ?? Promise.reject(restored.refusal);
   const isFirst = !(trial.hasStarted ?? undoneRecord);
   const text = isFirst ? issues : rejectedAgain(issues, restored.why, { isOfApp: true });
   throw new SkeinError("bad_input", `${task.name}: ${text}`);

@@ -7,7 +7,7 @@ import { randomFor } from "./virtual-time.ts";
 interface Drawing {
   readonly schema: z.ZodType;
   readonly given?: unknown;
-  /** Skein may be unable to record the value. It must then warn if a replay has another. */
+  /** Skein may be unable to record the value. The task declares that it may change, and Skein must then warn. */
   readonly mayOnlyWarn?: true;
 }
 

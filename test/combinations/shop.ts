@@ -36,12 +36,16 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
   const auction = given.race && auctionOf(connect, given.race);
   const payouts = given.payout && payoutsOf(connect, given.payout);
   const shop = { ...children, gifts, posts, auction, payouts, connect, version: caller.version };
+  const changes = {
+    ...(caller.version > 1 && { added: addedSteps(given) }),
+    ...(drawing && drawingOf(drawing).mayOnlyWarn && { inputs: ["input.drawn"] }),
+  };
   const order = {
     // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
     ...keysOf(given),
     timeouts: { run: "3s" },
-    ...(caller.version > 1 && !given.isOnOldBuild && { changes: { added: addedSteps(given) } }),
+    ...(!given.isOnOldBuild && Object.keys(changes).length > 0 && { changes }),
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
   const tasks = [

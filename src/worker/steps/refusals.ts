@@ -172,6 +172,12 @@ export function changedInputs(name: string): SkeinError {
   return refusal("replay_diverged", message, hint);
 }
 
+export function changedParse(fields: readonly string[]): SkeinError {
+  const message = `The schema has parsed ${listed(fields, namesShown)} differently than when the job began, and the earlier value cannot be restored.`;
+  const hint = `Compute a value that can vary in a step, or pass it in the input. If this job may continue with the new value, declare that in the task's definition with changes: { inputs: [${fields.map(quoted).join(", ")}] }.`;
+  return refusal("replay_diverged", message, hint);
+}
+
 export function formerName(name: string): SkeinError {
   const message = `The task calls ${quoted(name)}, which its changes declare as renamed. In this job, that name still belongs to the renamed call.`;
   return refusal("replay_diverged", message, "Give this call another name.");

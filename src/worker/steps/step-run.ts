@@ -136,6 +136,12 @@ export class StepRun {
     return refusal;
   }
 
+  /** Parks the job before its function is called. Throw the result. */
+  refuseStart(refusal: SkeinError): SkeinError {
+    this.#loop.status.refuse(refusal);
+    return refusal;
+  }
+
   /** Call this when an undo first asks whether a step may have run. */
   noteQuestion(name: string): void {
     this.#loop.recorder.noteQuestion(name);

@@ -5,8 +5,10 @@ import { randomUUID } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { capture } from "../../../values/capture.ts";
+import { skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
+import { readSecrets } from "../../secrets/process-secrets.ts";
 import { processScope } from "./process-scope.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
@@ -64,7 +66,7 @@ async function begun(first: object) {
       } as unknown as AttemptHost;
       const job = { name, labels: {}, finalErrors: [], stepsVersion: 2, isCached };
       const given = { input: json, attempt, failures, startedAt: 0, job };
-      const task = { name, input, run, undo } as never;
+      const task = { name, input, run, undo, [skeinCurrent]: true } as never;
       new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);
     });
   isPast = false;
@@ -179,6 +181,25 @@ test("a deploy that changes a field's type gives the new code its type, and says
   await next(schema);
   expect(inputs[1]).toMatchObject({ extra: new Date(1) });
   expect(problem.mock.calls[0]?.[1]).toMatch(/input\.extra .*the new value/);
+});
+
+test("a part that cannot be restored parks the job and its undo before they are called", async () => {
+  const schema = priced(() => new URL(`https://example.com/${randomUUID()}`));
+  const { next, inputs } = await begun(schema);
+  const refusal = /replay_diverged.*input\.extra|input\.extra.*replay_diverged/;
+  expect(await next(schema)).toMatch(refusal);
+  expect(await next(schema, asUndo)).toMatch(refusal);
+  expect(inputs).toHaveLength(1);
+});
+
+test("a default that is a secret of the environment is not recorded", async () => {
+  const secret = "invented-key-for-a-default";
+  readSecrets({ SHOP_API_KEY: secret });
+  const schema = keyed.extend({ apiKey: z.string().default(secret) });
+  const { next, inputs, records } = await begun(schema);
+  expect(await next(schema)).toMatch(/^succeeded/);
+  expect(inputs[1]).toMatchObject({ apiKey: secret });
+  expect(JSON.stringify(records)).not.toContain(secret);
 });
 
 test("a default that a deploy adds is recorded with the next new step", async () => {

@@ -1,11 +1,12 @@
 // Lists how a parsed input differs from the given one, and rebuilds it from that list.
 //
-// A schema may decrypt a secret. So text that has replaced other text is listed only as a salted hash, and so is
-// whatever could not be rebuilt, such as an instance.
+// A schema may decrypt a secret. So text that has replaced other text is listed only as a salted hash. So is text
+// with a secret of the environment, and whatever could not be rebuilt, such as an instance.
 
 import { isDeepStrictEqual } from "node:util";
 import { fromBase64, isBuffer, toBase64 } from "../../../values/binary.ts";
 import { typeOf } from "../../../values/inspect.ts";
+import { secretNameIn } from "../../secrets/process-secrets.ts";
 import { InputField, normalized } from "./input-field.ts";
 import { depthMax, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
 import { saltedHash, type ListKind } from "./input-parts.ts";
@@ -117,6 +118,7 @@ class ChangeSearch {
   }
 
   #mayBeSecret(before: unknown, value: unknown): boolean {
+    if (typeof value === "string" && secretNameIn(JSON.stringify(value))) return true;
     const field = this.#path.reduce((outer, key) => outer.at(key), this.#root);
     return field.hasReplacedText(before, value);
   }

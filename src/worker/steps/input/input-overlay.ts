@@ -9,6 +9,8 @@ import { allPartsOf, hasHash, isList, itemsOf, kindOf, listOf, ownField } from "
 export class InputOverlay {
   /** The parts that differ from the record, and could not be restored. */
   readonly differing: Path[] = [];
+  /** The parts that the schema had left unchanged, and that a deploy converts to another type. */
+  readonly retyped: Path[] = [];
   /** The parts that were restored although the input had a value there, which the schema now converts differently. */
   readonly overruled: Path[] = [];
   /** A deploy has added a field or changed a type. */
@@ -33,7 +35,9 @@ export class InputOverlay {
     // New code cannot be expected to handle a value of another type than its schema declares.
     if (this.#isDeployed && kind !== was && fresh !== undefined) {
       this.hasNewParts = true;
-      return recorded === undefined ? fresh : this.#differs(path, fresh);
+      if (recorded !== undefined)
+        (isDeepStrictEqual(recorded, given) ? this.retyped : this.differing).push(path);
+      return fresh;
     }
     if (needsSchema(recorded)) return this.#differs(path, fresh);
     if ((given ?? "") !== "") this.overruled.push(path);
@@ -57,10 +61,13 @@ export class InputOverlay {
   #applyItems(given: unknown, recorded: unknown, fresh: unknown, path: Path): unknown {
     const [before, old, now] = [itemsOf(given), itemsOf(recorded), itemsOf(fresh)];
     const [differing, overruled] = [this.differing.length, this.overruled.length];
+    const retyped = this.retyped.length;
     const items = old.map((item, i) => this.apply(before[i], item, now[i], [...path, `${i}`]));
     if (old.length !== now.length) this.overruled.push(path);
     // The items may have moved, and one item's recorded fields must not be joined with another's hashed ones.
-    if (this.differing.length > differing && this.overruled.length > overruled) {
+    const hasFreshParts = this.differing.length > differing || this.retyped.length > retyped;
+    if (hasFreshParts && this.overruled.length > overruled) {
+      this.retyped.length = retyped;
       this.differing.length = differing;
       this.overruled.length = overruled;
       return this.#differs(path, fresh);

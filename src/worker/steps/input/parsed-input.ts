@@ -1,13 +1,17 @@
 // Decides which input an attempt gets if its task has a schema (Q21). The schema runs in every attempt, and may draw
 // random values, read the clock or change with a deploy. So the parsed input is recorded before the first step or
-// submit, and later attempts and the undo get it back. What could not be recorded is verified, and a difference is reported.
+// submit, and later attempts and the undo get it back. What could not be recorded is verified, and a difference parks
+// the job, because its steps would otherwise work with two values.
 
+import type { SkeinError } from "../../../protocol/errors.ts";
 import { listed } from "../../../text/format.ts";
+import { isListed } from "../changes.ts";
 import { isSameCode } from "../code-digest.ts";
 import type { Path } from "./input-changes.ts";
 import { InputOverlay, needsSchema, withLeaf } from "./input-overlay.ts";
 import { hasHash } from "./input-parts.ts";
 import { prepareRecord, readRecord, type RecordedInput } from "./input-record.ts";
+import { changedParse } from "../refusals.ts";
 import type { InputRecord } from "../step-port.ts";
 
 export interface InputSource {
@@ -15,11 +19,20 @@ export interface InputSource {
   code(): string;
   /** Decodes the input again, because the schema or the function may have modified it. */
   given(): unknown;
+  /** The fields that may differ from the record, as patterns. */
+  readonly mayChange: readonly string[] | undefined;
   /** Logs a warning, and reports it as a problem. */
   warn(text: string): void;
 }
 
 type Parse = { readonly value: unknown } | { readonly issues: string };
+
+type Restored =
+  | { readonly value: unknown }
+  /** The schema has rejected the input, and the record cannot replace it. */
+  | { readonly why: string }
+  /** The job must be parked. */
+  | { readonly refusal: SkeinError };
 
 const fieldsShown = 10;
 
@@ -41,8 +54,8 @@ export class ParsedInput {
     return this.#prepared?.isPredictable === true;
   }
 
-  /** Returns the function's input, or why a rejected one cannot be used. `undone` is the record of an undo's task. */
-  restore(own: string | undefined, undone: string | undefined) {
+  /** Returns the function's input, or why it must not be called. `undone` is the record of an undo's task. */
+  restore(own: string | undefined, undone: string | undefined): Restored {
     const [ownRecord, undoneRecord] = [own, undone].map((json) => json && readRecord(json));
     // An undo of 0.9.0 recorded its own parse, and not the values that it was given.
     const record = ownRecord && ownRecord.version ? ownRecord : undoneRecord || ownRecord;
@@ -53,11 +66,10 @@ export class ParsedInput {
     this.#prepared = undefined;
     if ("issues" in parse) return this.#withoutSchema(record, parse.issues);
     try {
-      return { value: this.#overlay(record, parse.value) };
+      return this.#overlay(record, parse.value);
     } catch {
       // A getter that throws must not fail the job.
-      this.#source.warn(differingWarning([[]]));
-      return parse;
+      return this.#withDifferences(parse.value, [[]]);
     }
   }
 
@@ -73,19 +85,28 @@ export class ParsedInput {
     return isNeeded ? this.#prepared?.write(this.#source.code()) : undefined;
   }
 
-  #overlay(record: RecordedInput, fresh: unknown): unknown {
+  #overlay(record: RecordedInput, fresh: unknown): Restored {
     const source = this.#source;
     const isDeployed = this.#isDeployed(record);
     const overlay = new InputOverlay({ isDeployed });
     const value = record.isComplete
       ? overlay.apply(source.given(), record.rebuild(source.given())?.value, fresh)
       : record.changes.reduce((root, change) => withLeaf(root, change), fresh);
-    const { differing, overruled, hasNewParts } = overlay;
+    const { differing, retyped, overruled, hasNewParts } = overlay;
     if (record.hash !== undefined && !hasHash(value, record.hash)) differing.push([]);
-    if (differing.length > 0) source.warn(differingWarning(differing));
+    const restored = this.#withDifferences(value, differing, retyped);
+    if ("refusal" in restored) return restored;
     if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
     if (hasNewParts || !record.version) this.#prepared = prepareRecord(source.given(), value);
-    return value;
+    return restored;
+  }
+
+  #withDifferences(value: unknown, differing: Path[], retyped: Path[] = []): Restored {
+    const undeclared = fieldsAt(differing).filter((one) => !isListed(this.#source.mayChange, one));
+    if (undeclared.length > 0) return { refusal: changedParse(undeclared) };
+    const changed = [...differing, ...retyped];
+    if (changed.length > 0) this.#source.warn(differingWarning(changed));
+    return { value };
   }
 
   #withoutSchema(record: RecordedInput, issues: string) {
@@ -116,16 +137,16 @@ export function rejectedAgain(
 }
 
 function differingWarning(paths: readonly Path[]): string {
-  return `The schema has parsed ${fieldsAt(paths)} differently than when the job began, and the earlier value cannot be restored. The job continues with the new value, so check whether its steps have used both. Compute a value that can vary in a step, or pass it in the input.`;
+  return `The schema has parsed ${listed(fieldsAt(paths), fieldsShown)} differently than when the job began. The job continues with the new value.`;
 }
 
 function overruledWarning(paths: readonly Path[]): string {
-  return `The schema has parsed ${fieldsAt(paths)} differently than when the job began, and the code may have changed since. The job continues with the recorded value. If a deploy has changed what that value means, such as its unit, check the job's effects, and use a new field for such a change.`;
+  return `The schema has parsed ${listed(fieldsAt(paths), fieldsShown)} differently than when the job began, and the code may have changed since. The job continues with the recorded value. If a deploy has changed what that value means, such as its unit, check the job's effects, and use a new field for such a change.`;
 }
 
 /** The items of a list share a name. */
-function fieldsAt(paths: readonly Path[]): string {
+function fieldsAt(paths: readonly Path[]): string[] {
   const stepTo = (key: string) => (/^\d+$/.test(key) ? "[]" : `.${key.slice(0, 40)}`);
   const fields = new Set(paths.map((path) => `input${path.slice(0, 10).map(stepTo).join("")}`));
-  return listed([...fields], fieldsShown);
+  return [...fields];
 }
