@@ -81,29 +81,31 @@ function isPlainInside(value: object, isInput: boolean, depth: number): boolean 
     }
     return true;
   }
-  if (value.constructor === Object ? unsentMark in value : !isRecord(value, isInput)) return false;
+  const prototype = Reflect.getPrototypeOf(value);
+  if (prototype === Object.prototype ? unsentMark in value : !isRecord(value, prototype, isInput))
+    return false;
   let isEmpty = true;
   for (const key in value) {
     if (key === "$skein" || !isPlain((value as Fields)[key], isInput, depth)) return false;
     isEmpty = false;
   }
-  return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
+  return !isEmpty || prototype === Object.prototype;
 }
 
-/** The classes that passed `isRecord` last. Long arrays usually hold objects of one class. */
-const recordClasses: Record<"input" | "result", unknown> = { input: Object, result: Object };
+/** The prototypes that passed `isRecord` last. Long arrays usually hold objects of one class. */
+const recordPrototypes: Partial<Record<"input" | "result", unknown>> = {};
 
 /** Whether an object of a class is written as its fields, and nothing else. */
-function isRecord(value: object, isInput: boolean): boolean {
+function isRecord(value: object, prototype: object | null, isInput: boolean): boolean {
   const use = isInput ? "input" : "result";
-  if (value.constructor === recordClasses[use]) return true;
+  if (unsentMark in value) return false;
+  if (prototype === recordPrototypes[use]) return true;
   // This is the only code that sees the promise of an async getter, so it must handle a rejection.
   ignoreFailure(value);
   if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
   if (typeOf(value) !== "Object" || value instanceof JsonText) return false;
-  if ((isInput ? publicMembersOf : gettersOf)(Reflect.getPrototypeOf(value)).length > 0)
-    return false;
-  recordClasses[use] = value.constructor;
+  if ((isInput ? publicMembersOf : gettersOf)(prototype).length > 0) return false;
+  recordPrototypes[use] = prototype;
   return true;
 }
 

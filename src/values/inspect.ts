@@ -29,14 +29,16 @@ export function hasToJson(value: unknown): value is { toJSON(key: string): unkno
 
 const knownGetters = new WeakMap<object, readonly string[]>();
 
-/** The getters of a class and of its superclasses. */
+/** The getters of a class and of its superclasses. An inherited field, as after `Object.create`, is lost in the same way. */
 export function gettersOf(prototype: object | null): readonly string[] {
   const above = prototype && Reflect.getPrototypeOf(prototype);
   if (!prototype || !above) return [];
   const known = knownGetters.get(prototype);
   if (known) return known;
   const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
-  const own = members.filter(([, member]) => member.get !== undefined).map(([name]) => name);
+  const own = members
+    .filter(([, member]) => typeof member.value !== "function")
+    .map(([name]) => name);
   const names = [...own, ...gettersOf(above)];
   knownGetters.set(prototype, names);
   return names;

@@ -127,3 +127,11 @@ test("binary data needs no Buffer", () => {
   })();
   expect(withoutBuffer).toStrictEqual([json, bytes]);
 });
+
+test("an inherited field is refused in an input, and throws when it is read from a result", () => {
+  const settings: unknown = Object.assign(Object.create({ dryRun: true }), { id: 1 });
+  expect(() => sentJson({ settings }, "The input")).toThrow(refusal("(dryRun)"));
+  const result = Object(decodeValue(encodeValue(settings)));
+  expect(result.id).toBe(1);
+  expect(() => result.dryRun).toThrow("plain object");
+});

@@ -69,6 +69,10 @@ async function valuesThatDoNot(skein: Skein, point: Point) {
   await skein.run(task, { links: new Map([["a", [url]]]) });
   // @ts-expect-error a RegExp would be empty
   await skein.run(task, { pair: [1, /a/] });
+  const rows = Object.assign([1], { count: 1 });
+  await skein.run(defineTask({ name: "t", run: (all: number[]) => all.length }), rows);
+  // @ts-expect-error the count would be missing
+  await skein.run(defineTask({ name: "t", run: (all: typeof rows) => all.count }), rows);
   // @ts-expect-error the method would be missing
   await skein.map(task, [{ point }]);
   // @ts-expect-error the function would be missing
