@@ -124,6 +124,14 @@ describe("with database", () => {
   });
 });
 
+test("a limit for a task that the worker does not handle is refused", async () => {
+  const worker = createWorker({ app: "shop" }).setConcurrency({ task: "sned" }, 1).handle(send);
+  await expect(worker.start()).rejects.toThrow(invalid("task sned"));
+  await using started = createWorker({ app: "shop", url: "http://127.0.0.1:1", token: "secret" });
+  await started.start();
+  expect(() => started.setConcurrency({ task: "sned" }, 1)).toThrow(invalid("task sned"));
+});
+
 describe("handle", () => {
   test.each([
     ["already handles", defineTask({ name: "send", run })],

@@ -40,6 +40,8 @@ export class Offers {
   #unsent = new Batch();
   /** How many handlers the next batch may add. It is finite only during a bisection. */
   #handlersMax = Infinity;
+  /** The tasks that got a limit before `start`, when they may still be handled. */
+  readonly #limitedEarly = new Set<string>();
 
   constructor(app: string, version: string | undefined) {
     this.#app = app;
@@ -63,7 +65,7 @@ export class Offers {
   }
 
   /** @throws SkeinError `invalid` */
-  setLimit(of: unknown, limit: number): void {
+  setLimit(of: unknown, limit: number, { isStarted = false } = {}): void {
     const [[kind, given] = [], ...more] = Object.entries(Object(of));
     if ((kind !== "queue" && kind !== "task") || more.length > 0) {
       throw new SkeinError("invalid", "setConcurrency needs either a queue or a task.", {
@@ -78,10 +80,25 @@ export class Offers {
         hint: `Specify an integer from 0 to ${count(limits.placesMax)}.`,
       });
     }
+    if (kind === "task" && isStarted) this.#checkHandled(name);
+    else if (kind === "task") this.#limitedEarly.add(name);
     // A batch in flight may still be undone, so only the accepted value makes a change needless.
     const known = this.#sent?.changes.has(key) ? undefined : this.#accepted.get(key);
     if (known && "limit" in known && known.limit === limit) this.#unsent.changes.delete(key);
     else this.#unsent.changes.set(key, { kind, name, limit });
+  }
+
+  /** Call this at the start. A worker without tasks only enqueues, and may share its code with others. @throws SkeinError `invalid` */
+  checkLimits(): void {
+    if (this.hasTasks) for (const name of this.#limitedEarly) this.#checkHandled(name);
+    this.#limitedEarly.clear();
+  }
+
+  /** With a misspelled name, the intended task would run under its queue's limit. */
+  #checkHandled(name: string): void {
+    if (this.find(name)) return;
+    const message = `setConcurrency names the task ${name}, which this worker does not handle.`;
+    throw new SkeinError("invalid", message, { hint: "Correct the name, or call handle first." });
   }
 
   find(name: string): TaskDefinition | undefined {
