@@ -213,7 +213,7 @@ export const jobSpecSchema = z.strictObject({
     .max(limits.dependenciesMax)
     .default([]),
   encoding: z.literal("json").default("json"),
-  /** What happens to an open job whose client has stopped responding. */
+  /** What happens to an open job whose client has stopped responding. A job that is opened without it is cancelled. */
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
   parent: removedField,

@@ -55,6 +55,7 @@ describe("map", () => {
         await expect(all(handle.resultsInOrder({ whole }))).rejects.toThrow(said);
       }
     }
+    await expect(all(skein.job(own.id).outcomes())).rejects.toThrow(said);
     await expect(skein.map(echo, own.outputs)).rejects.toThrow(said);
   });
 

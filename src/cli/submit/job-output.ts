@@ -6,7 +6,7 @@ import { inputTag } from "../../display/input-label.ts";
 import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { count, duration, plural, shortId } from "../../text/format.ts";
-import type { JobHandle } from "../../sdk/job-handle.ts";
+import { existingOutcomes, type JobHandle } from "../../sdk/job-handle.ts";
 import { type Outcome, readOutcomes } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -86,7 +86,7 @@ export class JobOutput {
   follow(
     job: JobHandle<unknown>,
     signal: AbortSignal,
-    outcomes: AsyncIterable<Outcome<unknown>> = job.outcomes({ signal }),
+    outcomes: AsyncIterable<Outcome<unknown>> = existingOutcomes(job, { signal }),
   ): Promise<void> {
     const { client } = this.#skein;
     const { tag, joblog, isCommand } = this.#options;

@@ -2,6 +2,7 @@
 // but their logs stay with the run in which they ran (F2).
 
 import type { Outcome } from "../../sdk/results/outcomes.ts";
+import { existingOutcomes } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
 
 type Address = NonNullable<Outcome<unknown>["ranAs"]>;
@@ -26,7 +27,10 @@ export class ReusedTasks {
     const sources = new Map<number, Address>();
     const { childOf, retryOf } = await this.#skein.client.job(job, { signal });
     if (!childOf || retryOf === null) return sources;
-    for await (const outcome of this.#skein.job(retryOf).outcomes({ whole: true, signal })) {
+    for await (const outcome of existingOutcomes(this.#skein.job(retryOf), {
+      whole: true,
+      signal,
+    })) {
       if (outcome.state === "succeeded" && outcome.ranAs) sources.set(outcome.task, outcome.ranAs);
     }
     return sources;

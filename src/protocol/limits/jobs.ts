@@ -276,7 +276,7 @@ export const jobLimits = {
   dependenciesMax: 64,
   /**
    * How long the client of an open job can be inactive. An abandoned job would otherwise stay open forever.
-   * @reached The job is closed, or cancelled (`client_gone`) if its client requested that, as a map does.
+   * @reached The job is cancelled (`client_gone`), or closed if its client requested that.
    * @user
    */
   openJobSilenceMs: 600_000,

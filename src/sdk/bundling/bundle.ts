@@ -25,7 +25,7 @@ import type { Labels } from "../../protocol/model.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { withClassNames } from "./class-names.ts";
 import { differencesIn, nearestConfig } from "./differences.ts";
-import { externals, settingsOf, withVersions } from "./externals.ts";
+import { externals, settingsOf, type Untracked, withVersions } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
 import { bundleTarget, checkInstalled, packageRoot } from "./package-root.ts";
 import { filesLayer, metaMark, withOwnPaths } from "./project-files.ts";
@@ -41,8 +41,7 @@ export interface Bundle {
   readonly layers: readonly LayerPlan[];
   /** The local paths of those files and packages on this machine. */
   readonly links: Labels;
-  /** The packages outside the bundle whose changes its hash does not reflect. */
-  readonly untracked: readonly string[];
+  readonly untracked: Untracked;
 }
 
 /**

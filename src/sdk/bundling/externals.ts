@@ -62,25 +62,35 @@ export function externals(names: readonly string[], imports: PackageImport[]): P
   };
 }
 
+/** The packages outside a bundle whose changes its hash does not reflect. */
+export interface Untracked {
+  /** The version of a linked package says nothing about its code. */
+  readonly linked: readonly string[];
+  /** Only workers have these, if any do. */
+  readonly absent: readonly string[];
+}
+
 interface Versioned {
   readonly imports: PackageImport[];
   /** The folders of all packages that the digests cover. */
   readonly folders: string[];
-  /** The packages whose version says nothing about their code, because they are linked or not installed here. */
-  readonly untracked: string[];
+  readonly untracked: Untracked;
 }
 
 /** Adds a digest of the imported file, and of the versions of its package and that package's dependencies. */
 export function withVersions(all: readonly PackageImport[]): Versioned {
   const versions = new Map<string, string>();
   const roots: Record<string, string> = {};
-  const untracked = new Set<string>();
+  const [linked, absent] = [new Set<string>(), new Set<string>()];
   const imports = all.map((one) => {
     const name = packageOf(one.specifier);
     const found = findPackage(name, one.from);
     const folder = found && realpathSync(found);
-    if (!withSlashes(folder ?? "").includes("/node_modules/")) untracked.add(name);
-    if (!folder) return one;
+    if (!folder) {
+      absent.add(name);
+      return one;
+    }
+    if (!withSlashes(folder).includes("/node_modules/")) linked.add(name);
     roots[name] = folder;
     const installed = versions.get(folder) ?? versionsDigest({ [name]: folder });
     versions.set(folder, installed);
@@ -88,5 +98,9 @@ export function withVersions(all: readonly PackageImport[]): Versioned {
     return { ...one, digest: hash("sha256", installed + code) };
   });
   const folders = installedWith(roots).map(({ folder }) => folder);
-  return { imports, folders, untracked: [...untracked].sort() };
+  return {
+    imports,
+    folders,
+    untracked: { linked: [...linked].sort(), absent: [...absent].sort() },
+  };
 }

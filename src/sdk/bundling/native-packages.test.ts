@@ -5,6 +5,7 @@ import { expect, test, vi } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { npmLayer } from "../environments/npm.ts";
+import { checkCacheable } from "../submit/task-code.ts";
 import { bundleFile, bundleTask } from "./bundle.ts";
 import { loadTasks } from "./load-tasks.ts";
 
@@ -226,19 +227,22 @@ test("an update of an external package, or of its dependency, changes the bundle
   ].entries()) {
     writeFileSync(at(`node_modules/${file}`), text ?? "");
     const bundle = await bundleFile(at("main.ts"));
-    expect(bundle.untracked).toEqual([]);
+    expect(bundle.untracked).toEqual({ linked: [], absent: [] });
     expect(hashes.add(bundle.hash).size).toBe(i + 1);
   }
 });
 
-test("an external package that is linked or missing counts as untracked", async () => {
+test("an external package that is linked or missing is untracked, and the cache refuses the former", async () => {
   const at = await project({
     ...setting({ external: ["own", "absent"] }),
     "main.ts": 'import "own"; import "absent";',
     "packages/own/index.js": "",
   });
   symlinkSync(at("packages/own"), at("node_modules/own"));
-  expect((await bundleFile(at("main.ts"))).untracked).toEqual(["absent", "own"]);
+  const { untracked } = await bundleFile(at("main.ts"));
+  expect(untracked).toEqual({ linked: ["own"], absent: ["absent"] });
+  const code = { code: undefined, bundle: new Map(), untracked };
+  expect(() => checkCacheable(code)).toThrow("linked package: own");
 });
 
 const settings = (more: object) => ({ "package.json": { dependencies, ...more } });

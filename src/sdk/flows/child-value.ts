@@ -11,6 +11,7 @@ import { deferUnusable } from "../../values/unusable.ts";
 import { listLabel, settledList } from "../../protocol/model/steps.ts";
 import type { JobView } from "../../protocol/views.ts";
 import type { Outcome } from "../results/outcomes.ts";
+import { existingOutcomes } from "../job-handle.ts";
 import type { Skein } from "../skein.ts";
 
 /**
@@ -35,7 +36,7 @@ export async function childValue(skein: Skein, child: string) {
 /** Returns the outcomes in the order of the inputs. */
 export async function outcomesOf(skein: Skein, job: string, whole: boolean) {
   const outcomes: Outcome<unknown>[] = [];
-  for await (const outcome of skein.job(job).outcomes({ whole })) outcomes.push(outcome);
+  for await (const outcome of existingOutcomes(skein.job(job), { whole })) outcomes.push(outcome);
   return outcomes.toSorted((a, b) => a.task - b.task);
 }
 

@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
 import { connect, defineCommand, type JobHandle, type Outcome } from "../index.ts";
 import { wholeOutcomes } from "./whole.ts";
@@ -45,7 +45,7 @@ test("tasks that a retry never got, because it was cancelled while it was made, 
   ]);
 });
 
-test("passing on the outputs of a retry warns, unless it repeats every task", async () => {
+test("passing on the outputs of a retry is refused, unless it repeats every task", async () => {
   await using master = await new FakeMaster().start();
   await using skein = await connect({ url: master.url, token: "secret" });
   const task = defineCommand({ name: "a", argv: ["a"] });
@@ -59,12 +59,11 @@ test("passing on the outputs of a retry warns, unless it repeats every task", as
     response.end(JSON.stringify({ ...(master.view(fake) as object), ...more }));
     return true;
   });
-  using warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  for (const { id } of [part, all]) {
-    const { outputs } = skein.job(id);
-    await skein.map(task, outputs);
-    await skein.map(task, [{ outputs }, { outputs }]);
+  const message = expect.stringContaining("the retried tasks (1 of 3)");
+  const inputsOf = ({ outputs }: JobHandle<unknown>) => [outputs, [{ outputs }, { outputs }]];
+  for (const inputs of inputsOf(skein.job(all.id))) await skein.map(task, inputs as never);
+  for (const inputs of inputsOf(skein.job(part.id))) {
+    const next = skein.map(task, inputs as never);
+    await expect(next).rejects.toMatchObject({ code: "conflict", message });
   }
-  const warning = [expect.stringContaining("the retried tasks (1 of 3)"), "SkeinWarning"];
-  expect(warned.mock.calls).toEqual([warning, warning]);
 });

@@ -12,18 +12,15 @@ test.each([
   ["${n/.}", "${n/./}", "${n/./}"],
   ["[a]{1}", "{1,1}", "{1,1}"],
   ["[a]{1}", '""{1}', '""25'],
-])(
-  "the warning about %s suggests %s, which a command receives as %s",
-  (typed, spelling, received) => {
-    expect(ambiguousPlaceholders([typed])[0]?.warning).toContain(spelling);
-    const argv = [`a${spelling}`] as const;
-    expect(ambiguousPlaceholders(argv)).toEqual([]);
-    const input = '{"n":25,"1":25,"#":7,"n/.":25}';
-    expect(commandArguments({ argv, fill: "fields" }, input)).toEqual([`a${received}`]);
-  },
-);
+])("the hint for %s suggests %s, which a command receives as %s", (typed, spelling, received) => {
+  expect(ambiguousPlaceholders([typed])[0]?.hint).toContain(spelling);
+  const argv = [`a${spelling}`] as const;
+  expect(ambiguousPlaceholders(argv)).toEqual([]);
+  const input = '{"n":25,"1":25,"#":7,"n/.":25}';
+  expect(commandArguments({ argv, fill: "fields" }, input)).toEqual([`a${received}`]);
+});
 
-test("a submit warns once, when an input has a field with the name of a shell variable", async () => {
+test("a submit refuses an input that has a field with the name of a shell variable", async () => {
   using warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   const argv = ["sh", "-c", "echo ${HOME} ${size} ${}"] as const;
   const builder = (fill?: "fields") =>
@@ -32,8 +29,8 @@ test("a submit warns once, when an input has a field with the name of a shell va
   const filling = builder("fields");
   for (const input of [null, "size", { other: 1 }]) await filling.add(input);
   expect(warn).not.toHaveBeenCalled();
-  for (const size of [1, 2]) await filling.add({ size });
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("${size:-}"), "SkeinWarning"]]);
+  const refusal = { code: "invalid", hint: expect.stringContaining("${size:-}") };
+  expect(() => filling.add({ size: 1 })).toThrow(expect.objectContaining(refusal));
   await filling.add(oneOutput("0".repeat(16), 0));
   expect(warn.mock.lastCall?.[0]).toContain('If a referenced result has the field "size"');
 });

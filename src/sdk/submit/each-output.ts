@@ -5,7 +5,7 @@ import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
 import { oneOutput } from "../refs.ts";
 import { lineageOf } from "../results/whole.ts";
 
-/** @throws SkeinError `conflict` if the job is open or incomplete */
+/** @throws SkeinError `conflict` if the job is open or incomplete, or retries only some tasks */
 export async function eachOutput(
   client: Client,
   job: string,
@@ -19,15 +19,16 @@ export async function eachOutput(
       hint: "Await the map call that created it before mapping over its outputs.",
     });
   }
-  if (view.retryOf !== null) await warnIfPartial(client, job, signal);
+  if (view.retryOf !== null) await checkWholeOutputs(client, job, signal);
   return Array.from({ length: view.tasks }, (_, i) => oneOutput(job, i));
 }
 
 /**
- * The `outputs` of a retry lack the results of the earlier runs. That is not an error, because a program may have
- * passed those on already.
+ * The `outputs` of a retry lack the results of the earlier runs, so a total over them would be wrong.
+ *
+ * @throws SkeinError `conflict`
  */
-export async function warnIfPartial(
+export async function checkWholeOutputs(
   client: Client,
   job: string,
   signal: AbortSignal | undefined,
@@ -39,10 +40,10 @@ export async function warnIfPartial(
     .catch(unlessUnreadable);
   if (original?.tasks === view.tasks) return;
   const share = original ? ` (${view.tasks} of ${original.tasks})` : "";
-  process.emitWarning(
-    `Job ${job} is a retry, so its outputs contain only the results of the retried tasks${share}. To pass on all results, use \`await job.results({ whole: true })\`.`,
-    "SkeinWarning",
-  );
+  const message = `Job ${job} is a retry, so its outputs contain only the results of the retried tasks${share}.`;
+  throw new SkeinError("conflict", message, {
+    hint: "Pass `await job.results({ whole: true })` for all results, or `await job.results()` for only those.",
+  });
 }
 
 /** Ignores these errors, because the submit itself decides whether a missing or forbidden job may be referenced. */

@@ -39,7 +39,7 @@ export interface InputPart {
 /** Returns the id of the job whose id begins with this text. */
 type WholeId = (job: string) => Promise<string>;
 
-/** Warns if the outputs of this job are only a part of the results. */
+/** Rejects if the outputs of this job are only a part of the results. */
 type CheckOutputs = (job: string) => Promise<void>;
 
 interface StoredInput {
@@ -161,7 +161,7 @@ export class PartBuilder {
 
   #encode(input: unknown, index: number): string {
     if (this.#refs.length > 0) this.#refs = [];
-    if (this.#ambiguities.length > 0) this.#warnOfAmbiguities(input);
+    if (this.#ambiguities.length > 0) this.#checkAmbiguities(input);
     try {
       const json = encodeValue(input, this.#encoding);
       return this.#sendsDatesAsText ? withDatesAsText(json) : json;
@@ -170,12 +170,13 @@ export class PartBuilder {
     }
   }
 
-  #warnOfAmbiguities(input: unknown): void {
+  /** The fields of a referenced result are not known yet, and most `${NAME}` are plain variables. */
+  #checkAmbiguities(input: unknown): void {
     if (typeof input !== "object" || input === null) return;
-    for (const { field, warning } of this.#ambiguities) {
+    for (const { field, conflict, hint } of this.#ambiguities) {
       if (referenceMark in input)
-        warnOnce(`If a referenced result has the field "${field}", ${warning}`);
-      else if (Object.hasOwn(input, field)) warnOnce(warning);
+        warnOnce(`If a referenced result has the field "${field}", ${conflict} ${hint}`);
+      else if (Object.hasOwn(input, field)) throw new SkeinError("invalid", conflict, { hint });
     }
   }
 

@@ -1,8 +1,10 @@
 // Finds the `code` of a task's spec, and the bundle that a master may ask for.
 
 import type { JobSpecInput } from "../../client/index.ts";
+import { invalid } from "../../protocol/errors.ts";
 import { listed } from "../../text/format.ts";
 import { bundleTask } from "../bundling/bundle.ts";
+import type { Untracked } from "../bundling/externals.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { warnOnce } from "../warn-once.ts";
 import type { Task } from "../task.ts";
@@ -15,8 +17,7 @@ export interface TaskCode {
   readonly bundle: Payloads;
   /** The layers that the bundle needs. */
   readonly layers?: readonly LayerPlan[] | undefined;
-  /** As in `Bundle`. */
-  readonly untracked?: readonly string[];
+  readonly untracked?: Untracked;
 }
 
 const noBundle: Payloads = new Map();
@@ -55,10 +56,17 @@ async function bundle(task: Task<never, unknown>): Promise<TaskCode> {
   return found;
 }
 
-/** For a job that uses the cache. */
-export function warnOfUntrackedPackages(untracked: readonly string[] = []): void {
-  if (untracked.length === 0) return;
+/** For a job that uses the cache. @throws SkeinError `invalid` */
+export function checkCacheable({ untracked }: TaskCode): void {
+  const { linked = [], absent = [] } = untracked ?? {};
+  if (linked.length > 0) {
+    throw invalid(
+      `The cache would reuse stale results after an edit of a linked package: ${listed(linked)}.`,
+      "Remove it from skein.external so that it is bundled, install a packed copy, or run without the cache.",
+    );
+  }
+  if (absent.length === 0) return;
   warnOnce(
-    `The cache cannot detect changes in external packages that are linked or not installed here: ${listed(untracked)}. After a change, use --cache-age 0.`,
+    `The cache cannot detect changes in external packages that are not installed here: ${listed(absent)}. After a change, use --cache-age 0.`,
   );
 }

@@ -34,10 +34,10 @@ describe("the client of an open job", () => {
   }
   const stateOf = async (job: string) => (await world.get(`/v1/jobs/${job}`)).json["state"];
 
-  test("that falls silent has its job closed, or cancelled if it asked for that", async () => {
+  test("that falls silent has its job cancelled, or closed if it asked for that", async () => {
     const { pass } = watch();
-    const closing = await world.submit([], { open: true });
-    const cancelling = await world.submit([], { open: true }, { ifClientGone: "cancel" });
+    const closing = await world.submit([], { open: true }, { ifClientGone: "close" });
+    const cancelling = await world.submit([], { open: true });
     await pass(100);
     await pass(900);
     expect([await stateOf(closing), await stateOf(cancelling)]).toEqual(["open", "open"]);
@@ -47,7 +47,8 @@ describe("the client of an open job", () => {
 
   test("that falls silent leaves a mark on its job, which a snapshot keeps", async () => {
     const { pass } = watch();
-    const [silent, whole] = [await world.submit([1], { open: true }), await world.submit([1])];
+    const silent = await world.submit([1], { open: true }, { ifClientGone: "close" });
+    const whole = await world.submit([1]);
     await pass(100);
     await pass(1_000);
     expect((await world.get(`/v1/jobs/${silent}`)).json).toMatchObject({ closedBySilence: true });
@@ -58,7 +59,7 @@ describe("the client of an open job", () => {
 
   test("may ask for the cancellation in the query, which its key does not compare", async () => {
     const { pass } = watch();
-    const body = { spec: commandSpec, open: true, key: "night" };
+    const body = { spec: { ...commandSpec, ifClientGone: "close" }, open: true, key: "night" };
     const id = String((await world.post("/v1/jobs?ifClientGone=cancel", body)).json["id"]);
     expect((await world.post("/v1/jobs", body)).json).toMatchObject({ id, isNew: false });
     await pass(100);
@@ -94,6 +95,6 @@ describe("the client of an open job", () => {
     await pass(900);
     expect(await stateOf(job)).toBe("open");
     await pass(200);
-    expect(await stateOf(job)).toBe("succeeded");
+    expect(await stateOf(job)).toBe("cancelled");
   });
 });

@@ -52,6 +52,8 @@ export interface SubmitBody {
   readonly head: SubmitHead;
   /** The input lines. The last one may lack its newline. */
   readonly lines: Uint8Array;
+  /** The default of an open job. It is not in the spec, which a key may compare. */
+  readonly ifClientGone?: JobSpec["ifClientGone"] | undefined;
 }
 
 type Common = Pick<SubmitHead, "spec" | "given" | "inherits">;
@@ -82,7 +84,10 @@ export function readSubmit(
   claim?: MemoryClaim,
 ): SubmitBody {
   const { head, lines } = isLines ? fromLines(bytes, claim) : fromJson(bytes, claim);
-  return toSubmitBody(head, lines, by);
+  const body = toSubmitBody(head, lines, by);
+  // A job whose client dies must not succeed with only some of its inputs, unless the client has asked for that.
+  const hasDefault = body.head.open && Object(head).spec.ifClientGone === undefined;
+  return hasDefault ? { ...body, ifClientGone: "cancel" } : body;
 }
 
 /** `head` is parsed JSON that is not validated yet. */

@@ -68,10 +68,11 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
   const { bearer, bytes, request, query, reply } = call;
   const { "content-type": type, "idempotency-key": idempotencyKey, traceparent } = request.headers;
   const isLines = type?.includes("ndjson") ?? false;
-  const { head, lines } = readSubmit(bytes, isLines, bearer.name, call.claim);
+  const body = readSubmit(bytes, isLines, bearer.name, call.claim);
+  const { head, lines } = body;
   // The inputs are lines again, and the request may wait for a long time.
   call.claim.releaseJson();
-  const { wait: ms = 0, ifClientGone, step } = query;
+  const { wait: ms = 0, ifClientGone = body.ifClientGone, step } = query;
   const submission = {
     head,
     lines,
