@@ -6,15 +6,8 @@ import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
-import { checkFlags, refuseRepeats } from "./invocation/flag-rules.ts";
+import { checkFlags, checkPaths, refuseRepeats } from "./invocation/flag-rules.ts";
 import { described, passOptionsDown, showOptions } from "./invocation/options.ts";
-import {
-  calledOf,
-  checkVerb,
-  checkPaths,
-  brokenToken,
-  fromCommander,
-} from "./invocation/usage-errors.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -287,11 +280,14 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
       program.outputHelp();
       return exitCodes.ok;
     }
-    checkVerb(argv);
+    const [noun = "-", verb = "-"] = argv;
+    if (!noun.startsWith("-") && !verb.startsWith("-"))
+      (await import("./invocation/usage-errors.ts")).checkVerb(noun, verb);
     if (argv.some((word) => /^--database(=|$)/.test(word)))
       (await import("./invocation/database-flag.ts")).prepareForDatabase(program, argv, cli);
     await program.parseAsync(argv, { from: "user" }).catch(async (error: unknown) => {
       if (!(error instanceof CommanderError)) throw error;
+      const { brokenToken, calledOf, fromCommander } = await import("./invocation/usage-errors.ts");
       throw brokenToken(error, argv) ?? (await fromCommander(error, calledOf(program, argv)));
     });
     // A failed write to a file is reported on the next turn of the event loop.

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { countsText, shownCounts, shownState } from "./shown-states.ts";
+import { countsText, shownState } from "./shown-states.ts";
+import { shownCounts } from "./job-counts.ts";
 
 test("the views of a master that sends no phase get the best word that is known", () => {
   const views = [

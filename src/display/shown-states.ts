@@ -1,9 +1,8 @@
 // The name of each state in all user-facing text (docs/concepts.md). The API's `state` keeps its released values, some
 // of which cover several of these names. A view without a `phase` gets the closest name that can be determined.
 
-import { endReasons, endStates, jobPhases } from "../protocol/model.ts";
-import type { JobPhase, PhaseCounts, TaskCounts } from "../protocol/model.ts";
-import { servicesQueue } from "../protocol/model/services.ts";
+import { endReasons, jobPhases } from "../protocol/model.ts";
+import type { JobPhase, PhaseCounts } from "../protocol/model.ts";
 import { count } from "../text/format.ts";
 
 /** A job, a task, an attempt, or the explanation of a task. */
@@ -48,51 +47,17 @@ export function stateWord(state: string): string {
   return state === "backoff" ? "retrying" : state.replace("_", " ");
 }
 
-interface Counted {
-  readonly counts: TaskCounts;
-  readonly phase?: JobPhase | undefined;
-  readonly queue?: string | undefined;
-  readonly asks?: { readonly tasks: number } | undefined;
+/** The assigned tasks that are not running. */
+export interface Assigned {
   readonly asleep?: number | undefined;
   readonly ahead?: number | undefined;
-  readonly suspended?: { readonly tasks: number } | undefined;
-  readonly parked?: { readonly tasks: number } | undefined;
 }
 
 export type ShownCounts = readonly (readonly [state: string, count: number])[];
 
-/** A job's tasks by their shown states. Zeros are omitted. */
-export function shownCounts(job: Counted): ShownCounts {
-  const { counts, asleep = 0, ahead = 0 } = job;
-  const [held, suspended] = [job.asks?.tasks ?? 0, job.suspended?.tasks ?? 0];
-  const parked = job.parked?.tasks ?? 0;
-  return Object.entries({
-    ready: counts.ready,
-    running: runningAmong(counts.assigned, job),
-    assigned: ahead,
-    sleeping: asleep,
-    [waitingWord(job)]: counts.waiting,
-    retrying: counts.backoff - held - suspended - parked,
-    suspended,
-    held,
-    parked,
-    ...Object.fromEntries(endStates.map((state) => [state, counts[state]])),
-  }).filter(([, n]) => n > 0);
-}
-
 /** Counts the assigned tasks of a job or a queue that neither sleep nor wait for a free slot. */
-export function runningAmong(
-  assigned: number,
-  { asleep = 0, ahead = 0 }: Pick<Counted, "asleep" | "ahead">,
-): number {
+export function runningAmong(assigned: number, { asleep = 0, ahead = 0 }: Assigned): number {
   return Math.max(0, assigned - asleep - ahead);
-}
-
-/** The shown state of those tasks of a job whose `state` is "waiting". They all wait for the same thing. */
-export function waitingWord({ phase, queue }: Pick<Counted, "phase" | "queue">): string {
-  if (queue === servicesQueue) return "unused";
-  if (phase === undefined) return "waiting";
-  return phase === "delayed" ? phase : "blocked";
 }
 
 /** The phases of work that cannot start yet. It is not a backlog, because more workers would not start it. */
@@ -115,7 +80,7 @@ export function countsIn(
 
 /** The unfinished tasks of a queue or a cluster. Their phase `running` covers every assigned task. */
 export function shownTasks(
-  view: Pick<Counted, "asleep" | "ahead"> & { readonly phases: { readonly tasks: PhaseCounts } },
+  view: Assigned & { readonly phases: { readonly tasks: PhaseCounts } },
 ): ShownCounts {
   const { asleep: sleeping = 0, ahead: assigned = 0 } = view;
   return countsIn(view.phases.tasks).flatMap(([phase, n]): ShownCounts => {

@@ -3,10 +3,14 @@
 
 import { join } from "node:path";
 import { parseAddresses } from "../client/address.ts";
-import { checkToken, resolveSettings, type ClusterSettings } from "../client/resolver.ts";
-import { BadText, readSavedText } from "../lib/files/saved-text.ts";
+import {
+  checkToken,
+  resolveSettings,
+  type ClusterSettings,
+  type Variables,
+} from "../client/resolver.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { dialerFor, mayHaveJoined, variablesOf, type Environment, type Located } from "./locate.ts";
+import { dialerFor, mayHaveJoined, type Environment, type Located } from "./locate.ts";
 
 export interface ClusterRequest extends ClusterSettings {
   readonly dataDir: string;
@@ -21,7 +25,7 @@ export interface ClusterRequest extends ClusterSettings {
 /** @throws SkeinError `invalid`, `unauthorized`, `usage` */
 export async function locateCluster(request: ClusterRequest, env: Environment): Promise<Located> {
   const { dataDir, prefersDataDir } = request;
-  const variables = variablesOf(prefersDataDir ? { ...env, SKEIN_URL: undefined } : env);
+  const variables = await variablesIn(prefersDataDir ? { ...env, SKEIN_URL: undefined } : env);
   const settings = resolveSettings(request, variables);
   const isTokenOption = Boolean(request.token?.trim());
   if (mayHaveJoined(dataDir, env)) {
@@ -32,8 +36,8 @@ export async function locateCluster(request: ClusterRequest, env: Environment): 
   const local = settings.url ? undefined : await request.localMasters?.(Boolean(settings.token));
   const masters = local ?? parseAddresses(settings.url ?? "");
   const file = join(dataDir, "token");
-  const own = prefersDataDir && !isTokenOption ? readIfAllowed(file) : undefined;
-  const token = own ?? settings.token ?? readIfAllowed(file);
+  const own = prefersDataDir && !isTokenOption ? await readIfAllowed(file) : undefined;
+  const token = own ?? settings.token ?? (await readIfAllowed(file));
   if (token === undefined) {
     const message = `No token: SKEIN_TOKEN is not set, and ${file} is not readable.`;
     throw new SkeinError("unauthorized", message);
@@ -42,7 +46,14 @@ export async function locateCluster(request: ClusterRequest, env: Environment): 
   return { masters, token, dialer: dialerFor(token, dataDir) };
 }
 
-function readIfAllowed(file: string): string | undefined {
+/** A command that is given its token does not need the code that reads files. */
+async function variablesIn(env: Environment): Promise<Variables> {
+  if (!env["SKEIN_TOKEN_FILE"]) return { variable: (name) => env[name] };
+  return (await import("./secret-variable.ts")).variablesOf(env);
+}
+
+async function readIfAllowed(file: string): Promise<string | undefined> {
+  const { BadText, readSavedText } = await import("../lib/files/saved-text.ts");
   try {
     return readSavedText(file).trim();
   } catch (error) {

@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { formatToken } from "../protocol/access/token.ts";
 import { connect } from "./connect.ts";
 import { locateCluster } from "./locate-cluster.ts";
-import { secretVariable } from "./locate.ts";
+import { secretVariable } from "./secret-variable.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-variable-"));
 const [full, empty] = [join(folder, "full"), join(folder, "empty")];

@@ -1,12 +1,8 @@
 // Shows each state as a word, a symbol and a color, so that no user depends on just one of them.
 
 import { endStates } from "../../../src/protocol/model.ts";
-import {
-  countsText,
-  shownCounts,
-  stateWord,
-  type ShownCounts,
-} from "../../../src/display/shown-states.ts";
+import { countsText, stateWord, type ShownCounts } from "../../../src/display/shown-states.ts";
+import { shownCounts } from "../../../src/display/job-counts.ts";
 import { count } from "../../../src/text/format.ts";
 
 export { shownState } from "../../../src/display/shown-states.ts";

@@ -12,7 +12,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { awaitsRepair } from "../../protocol/masters/archive-gaps.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
 import { parseSize } from "../../protocol/units/sizes.ts";
-import { secretVariable } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { explained, keepFolder, moveOutOfSqlite } from "../daemon/moving.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";

@@ -2,7 +2,6 @@
 
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
-import { pathOf } from "../../client/paths.ts";
 import { fromNow, shortId, plural } from "../../text/format.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -111,6 +110,7 @@ export function defineSend(send: Command, cli: Cli): void {
     const target = task === undefined ? "" : `,"task":${Number(task)}`;
     const body = `{"value":${value.text}${target}${options.keepFirst ? ',"keepFirst":true' : ""}}`;
     const client = await cli.client(options);
+    const { pathOf } = await import("../../client/paths.ts");
     // `sendEvent` would round a 64-bit integer. The route's response is trusted, as it is there.
     const { outcome } = (await client.request(
       { method: "POST", path: pathOf("sendEvent", { job: id, name }), body },

@@ -58,7 +58,8 @@ import { isTemporaryDisk } from "../daemon/temporary-disk.ts";
 import { usageError } from "../text/errors.ts";
 import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
-import { defaultDataDir, secretVariable } from "../../sdk/locate.ts";
+import { defaultDataDir } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { givenKey } from "../connection/given-key.ts";
 
 export interface MasterOptions

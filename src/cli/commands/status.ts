@@ -14,8 +14,7 @@ import {
   sizeText,
 } from "../../text/format.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
-import { fieldList } from "../text/render.ts";
-import { paintedCounts, unfinishedText } from "../text/job-text.ts";
+import { fieldList, paintedCounts, unfinishedText } from "../text/render.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
 import { shownTasks } from "../../display/shown-states.ts";

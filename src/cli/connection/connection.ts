@@ -4,7 +4,6 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { decodeSaved } from "../../lib/files/saved-text.ts";
 import { makeAsk, type AskRoute, type AsOfOptions } from "../../client/ask.ts";
 // The client's index would also load the decoder of outcomes, which slows every start.
 import { onceWaiting } from "../../client/wait.ts";
@@ -14,7 +13,6 @@ import { isSilence } from "../../client/transport.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
-import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { portDefault } from "../../client/address.ts";
 import { locateCluster } from "../../sdk/locate-cluster.ts";
@@ -22,7 +20,6 @@ import { defaultDataDir, dialerFor, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration, timeSpan } from "../../text/format.ts";
 import type { Follower } from "./by-database.ts";
-import { showingSafely } from "../text/visible-view.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;
@@ -142,6 +139,27 @@ export function transportTo({ dialer, isForPeople, follower }: Cluster): Transpo
   return isForPeople ? showingSafely(send) : send;
 }
 
+/** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
+const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
+
+function showingSafely(transport: Transport): Transport {
+  return async (request) => {
+    const response = await transport(request);
+    const isJson = response.header("content-type")?.startsWith("application/json") ?? false;
+    if (!isJson || response.status >= 300 || exactPaths.test(new URL(request.url).pathname)) {
+      return response;
+    }
+    const text = async () => {
+      const json = await response.text();
+      // JSON has each such character either escaped or beyond ASCII.
+      if (!/\\|[^ -~]/.test(json)) return json;
+      const { visibleView } = await import("../text/visible-view.ts");
+      return JSON.stringify(visibleView(JSON.parse(json)));
+    };
+    return { ...response, text };
+  };
+}
+
 async function answeringFirst(cluster: Cluster, env: Io["env"]): Promise<readonly string[]> {
   if (cluster.masters.length === 1 || !isElsewhere(cluster)) return cluster.masters;
   const { reach } = await import("../../sdk/reach.ts");
@@ -242,6 +260,7 @@ async function noLaunchedMaster(dir: string, cause?: unknown): Promise<SkeinErro
     const message = `The cluster of ${dir} has moved to ${movedTo}.`;
     return new SkeinError("usage", message, { hint: "Add --database, which reads DATABASE_URL." });
   }
+  const { shellWord } = await import("../../text/shell/command-line.ts");
   const hint = `Start the application, or only its master: \`skein master --ensure --data ${shellWord(dir)}\`.`;
   return new SkeinError("unreachable", `No master is running in ${dir}.`, { cause, hint });
 }
@@ -251,6 +270,7 @@ async function readTokenFile(file: string): Promise<string> {
   const bytes = await readFile(file).catch((cause: unknown) => {
     throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, { cause, hint });
   });
+  const { decodeSaved } = await import("../../lib/files/saved-text.ts");
   const token = decodeSaved(bytes, file).trim();
   if (token !== "") return token;
   throw new SkeinError("unauthorized", `The token file ${file} is empty.`, { hint });

@@ -1,7 +1,8 @@
 // Reads the URL of `--database [URL]`. No error quotes the value, because any part of it may be the password.
 
 import { bareUrl, isPostgresUrl, schemaFault, shownUrl } from "../../locations/journal-url.ts";
-import { secretVariable, type Environment } from "../../sdk/locate.ts";
+import type { Environment } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { usageError } from "../text/errors.ts";
 
 const form = "postgres://user:password@host:5432/database";

@@ -2,7 +2,8 @@
 
 import { keyOf, pinOf } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
-import { secretVariable, type Environment } from "../../sdk/locate.ts";
+import type { Environment } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { usageError } from "../text/errors.ts";
 
 /** Returns the key as PEM. */

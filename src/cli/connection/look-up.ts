@@ -16,7 +16,8 @@ import { derivedPath, signatureHeader, type Generations } from "../../master/acc
 import { readPublished, type Published } from "../../master/access/published.ts";
 import { formatToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { secretVariable, type Environment } from "../../sdk/locate.ts";
+import type { Environment } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { reach } from "../../sdk/reach.ts";
 
 export interface AppLookUp {

@@ -3,7 +3,7 @@
 import { engineName, isPostgresUrl } from "../../locations/journal-url.ts";
 import type { MoveOptions, MoveStep } from "../../master/storage/moving/move-journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { secretVariable } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { givenKey } from "../connection/given-key.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { makeLog } from "./daemon.ts";

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { keyVariables, parseBucketUrl } from "../../lib/objects/s3-url.ts";
 import { withSkeinCode } from "../../protocol/errors.ts";
 import { parseDuration } from "../../protocol/units/sizes.ts";
-import { secretVariable } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { usageError } from "../text/errors.ts";
 import { isRereadable } from "./variables.ts";
 

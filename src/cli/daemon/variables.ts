@@ -3,7 +3,8 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseToken } from "../../protocol/access/token.ts";
-import { secretVariable, type Environment } from "../../sdk/locate.ts";
+import type { Environment } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import { hideFromProcessList } from "../connection/database-url.ts";
 import { usageError } from "../text/errors.ts";
 import type { ListenFlags } from "./listen-flags.ts";

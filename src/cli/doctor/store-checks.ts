@@ -8,7 +8,7 @@ import { isPostgresUrl } from "../../locations/journal-url.ts";
 import { readJournalUrl } from "../../locations/journal-file.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import { sizeText } from "../../text/format.ts";
-import { secretVariable } from "../../sdk/locate.ts";
+import { secretVariable } from "../../sdk/secret-variable.ts";
 import type { Io } from "../process/io.ts";
 import { bad, judged, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 

@@ -98,6 +98,15 @@ export function checkFlags(command: Command): void {
   }
 }
 
+/** Refuses a URL given as a path. Messages would quote its password, and a master would name a directory after it. */
+export function checkPaths(command: Command): void {
+  const { data, tokenFile } = command.opts<{ data?: string; tokenFile?: string }>();
+  for (const [flag, path] of Object.entries({ "--data": data, "--token-file": tokenFile })) {
+    if (/^postgres(ql)?:\/\//.test(path ?? ""))
+      throw usageError(`${flag} does not take a database URL.`, "Did you mean --database?");
+  }
+}
+
 export function pathOf(command: Command): string {
   const { parent } = command;
   return parent?.parent ? `${pathOf(parent)} ${command.name()}` : command.name();

@@ -83,18 +83,9 @@ const suggestions: Readonly<Record<string, string>> = {
 };
 
 /** A command without subcommands would only complain about its arguments. */
-export function checkVerb([noun, verb = ""]: readonly string[]): void {
-  const meant = verb.startsWith("-") ? undefined : suggestions[`${noun} ${verb}`];
+export function checkVerb(noun: string, verb: string): void {
+  const meant = suggestions[`${noun} ${verb}`];
   if (meant) throw usageError(`Unknown command '${verb}'.`, `Did you mean ${meant}?`);
-}
-
-/** Refuses a URL given as a path. Messages would quote its password, and a master would name a directory after it. */
-export function checkPaths(command: Command): void {
-  const { data, tokenFile } = command.opts<{ data?: string; tokenFile?: string }>();
-  for (const [flag, path] of Object.entries({ "--data": data, "--token-file": tokenFile })) {
-    if (/^postgres(ql)?:\/\//.test(path ?? ""))
-      throw usageError(`${flag} does not take a database URL.`, "Did you mean --database?");
-  }
 }
 
 const invalid =

@@ -13,7 +13,8 @@ import { markup, Html, jsonData, named, visible } from "./html.ts";
 import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
 import { drawStream, tenth, type SvgChart } from "./stream-chart.ts";
-import { shownState, stateWord, countsText, shownCounts } from "../../display/shown-states.ts";
+import { shownState, stateWord, countsText } from "../../display/shown-states.ts";
+import { shownCounts } from "../../display/job-counts.ts";
 
 const slowestShown = 10;
 const workersShown = 50;

@@ -1,14 +1,14 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
 import { shellWord } from "../../text/shell/command-line.ts";
-import type { JobView, QueueView, TaskView } from "../../client/index.ts";
+import type { JobView, TaskView } from "../../client/index.ts";
 import { incompleteJob } from "../../protocol/errors.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { plural, shortId, count } from "../../text/format.ts";
-import { state } from "./render.ts";
+import { plural, shortId } from "../../text/format.ts";
+import { paintedCounts } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Suggestion } from "./wrap.ts";
-import { countsText, shownCounts, type ShownCounts, countsIn } from "../../display/shown-states.ts";
+import { shownCounts } from "../../display/job-counts.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return isEndState(word);
@@ -35,19 +35,8 @@ export function incompleteText(
   return `${symbols.fail} ${message} ${hint}`;
 }
 
-/** Formats the nonzero counts: "2 running, 3 ready, 995 succeeded". */
-export function paintedCounts(counts: ShownCounts, style: Style): string {
-  return countsText(counts, (word) => state(word, style)) || "none";
-}
-
 export function jobCountsText(job: Parameters<typeof shownCounts>[0], style: Style): string {
   return paintedCounts(shownCounts(job), style);
-}
-
-/** "93 unfinished (3 ready, 90 suspended)". */
-export function unfinishedText(jobs: number, phases: QueueView["phases"], style: Style): string {
-  const parts = jobs > 0 ? ` (${paintedCounts(countsIn(phases.jobs), style)})` : "";
-  return `${count(jobs)} unfinished${parts}`;
 }
 
 export interface FailedJob {

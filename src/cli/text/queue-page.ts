@@ -4,10 +4,9 @@ import type { QueueView } from "../../client/index.ts";
 import { rateText } from "../../protocol/units/rate.ts";
 import { paceOf, paceText, shownTotals, type QueueActivity } from "../../display/summary-text.ts";
 import { age, count, duration, thousandths } from "../../text/format.ts";
-import { fieldList, sparkline, state, table } from "./render.ts";
+import { fieldList, sparkline, state, table, paintedCounts, unfinishedText } from "./render.ts";
 import type { Style } from "./style.ts";
 import { keepText } from "../../display/keep-text.ts";
-import { paintedCounts, unfinishedText } from "./job-text.ts";
 import { countsIn } from "../../display/shown-states.ts";
 
 /** Without `activity`, the page has only what the state knows. */

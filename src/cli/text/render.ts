@@ -1,5 +1,8 @@
 // Renders tables, field lists and states for the terminal. --json output does not pass through here.
 
+import type { QueueView } from "../../client/index.ts";
+import { countsIn, countsText, type ShownCounts } from "../../display/shown-states.ts";
+import { count } from "../../text/format.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
 import { wrapped } from "./wrap.ts";
 
@@ -187,6 +190,17 @@ export function state(word: string, style: Style): string {
     removing: style.yellow,
   };
   return (paints[word] ?? ((text: string) => text))(word);
+}
+
+/** Formats the nonzero counts: "2 running, 3 ready, 995 succeeded". */
+export function paintedCounts(counts: ShownCounts, style: Style): string {
+  return countsText(counts, (word) => state(word, style)) || "none";
+}
+
+/** "93 unfinished (3 ready, 90 suspended)". */
+export function unfinishedText(jobs: number, phases: QueueView["phases"], style: Style): string {
+  const parts = jobs > 0 ? ` (${paintedCounts(countsIn(phases.jobs), style)})` : "";
+  return `${count(jobs)} unfinished${parts}`;
 }
 
 /** A bar of `width` columns, `share` of it full. */

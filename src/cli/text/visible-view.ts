@@ -1,7 +1,6 @@
 // Sanitizes all text in the masters' responses before a command sees it. After formatting, a newline or a color in a
 // label could not be distinguished from Skein's own. With --json, and in a task's input and result, text is unchanged.
 
-import type { Transport } from "../../client/index.ts";
 import {
   visibleLines,
   visibleMessage,
@@ -9,28 +8,10 @@ import {
   withoutColours,
 } from "../../text/visible-text.ts";
 
-/** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
-const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;
 /** These are shown as JSON, or saved. `shownCommand` escapes `argv`, and needs its line ends. */
 const exactFields = new Set(["input", "result", "value", "payloads", "argv"]);
 /** The keys of these objects are user-defined too, so a label named "input" must not be treated as an exact field. */
 const labelFields = new Set(["labels", "required", "preferred"]);
-
-export function showingSafely(transport: Transport): Transport {
-  return async (request) => {
-    const response = await transport(request);
-    const isJson = response.header("content-type")?.startsWith("application/json") ?? false;
-    if (!isJson || response.status >= 300 || exactPaths.test(new URL(request.url).pathname)) {
-      return response;
-    }
-    const text = async () => {
-      const json = await response.text();
-      // JSON has each such character either escaped or beyond ASCII.
-      return /\\|[^ -~]/.test(json) ? JSON.stringify(visibleView(JSON.parse(json))) : json;
-    };
-    return { ...response, text };
-  };
-}
 
 export function visibleView<View>(view: View): View {
   // Only the contents of strings change.

@@ -24,8 +24,6 @@
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import pLimit, { type LimitFunction } from "p-limit";
-import { delay } from "../abort.ts";
-import { backoffMs } from "../backoff.ts";
 import type { Dialer } from "../tls/dialer.ts";
 import { DialRefused, unpinnedSockets } from "../tls/opening.ts";
 import { Connection } from "./connection.ts";
@@ -71,7 +69,6 @@ const headBytesMax = 256 * 1024;
  * resends.
  */
 const resendsMax = 10;
-const resendBackoff = { firstMs: 4, maxMs: 200 };
 /** The connections to one origin that may be opening at once. After a timeout, it is one. */
 const dialsMax = 8;
 /**
@@ -355,8 +352,8 @@ async function withResends(request: HttpRequest, send: Send): Promise<HttpRespon
     // A stream cannot be read twice, and a service may relay a standby's refusal after its own work is done.
     if (isStream(body) || onSend || resends === resendsMax) return response;
     await response.body.text();
-    // Without the jitter, two clients could alternate in a round robin, and one would never reach the leader.
-    await delay(backoffMs(resends, resendBackoff), signal);
+    const { delayResend } = await import("./resend-delay.ts");
+    await delayResend(resends, signal);
   }
 }
 

@@ -3,7 +3,7 @@
 import { resolveCluster } from "../../client/resolver.ts";
 import { taskTokenUrlName } from "../../protocol/access/token.ts";
 import { invalid } from "../../protocol/errors.ts";
-import { variablesOf } from "../../sdk/locate.ts";
+import { variablesOf } from "../../sdk/secret-variable.ts";
 import type { ClusterFinder } from "./cluster-finder.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
 import type { HostedWorkerOptions } from "./types.ts";

@@ -10,7 +10,8 @@ import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { appearanceOf } from "../../ui/states.tsx";
-import { stateWord, waitingWord } from "../../../../src/display/shown-states.ts";
+import { stateWord } from "../../../../src/display/shown-states.ts";
+import { waitingWord } from "../../../../src/display/job-counts.ts";
 
 type States = TaskGrid["states"];
 

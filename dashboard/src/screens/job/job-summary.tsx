@@ -16,7 +16,7 @@ import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 import { JobUse } from "./job-use.tsx";
-import { shownCounts } from "../../../../src/display/shown-states.ts";
+import { shownCounts } from "../../../../src/display/job-counts.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
 import { Prose } from "../../ui/prose.tsx";
 

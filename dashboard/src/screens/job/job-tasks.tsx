@@ -17,7 +17,8 @@ import { Empty, Loading, Name, Refused, LoadError } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { HeldActions } from "../task/held-actions.tsx";
-import { countsText, shownCounts, waitingWord } from "../../../../src/display/shown-states.ts";
+import { countsText } from "../../../../src/display/shown-states.ts";
+import { shownCounts, waitingWord } from "../../../../src/display/job-counts.ts";
 
 type TaskView = AnyItem<"tasks">;
 

@@ -35,7 +35,7 @@ import { Tasks } from "./job-tasks.tsx";
 import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
-import { shownCounts } from "../../../../src/display/shown-states.ts";
+import { shownCounts } from "../../../../src/display/job-counts.ts";
 
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "children", "logs"] as const;

@@ -16,7 +16,8 @@ import { ReleaseDialog } from "./release-dialog.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
 import { Tenants } from "./tenants.tsx";
-import { shownCounts, type ShownCounts } from "../../../../src/display/shown-states.ts";
+import type { ShownCounts } from "../../../../src/display/shown-states.ts";
+import { shownCounts } from "../../../../src/display/job-counts.ts";
 
 type Verb = "retry" | "release" | "cancel";
 
