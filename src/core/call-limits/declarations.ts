@@ -1,8 +1,12 @@
 // Decides which declaration of a limit is in effect (S21). Every use includes a declaration, and the newest one that is
 // still deployed wins. So old workers cannot restore an old limit during a deploy, but a rollback does once the new
 // workers have left.
+//
+// That holds within an app. Between apps, the strictest values hold, because their deploys are unrelated: one team must
+// not lift the limit that another has promised to its provider, whether they share the name on purpose or not.
 
 import { limits } from "../../protocol/limits.ts";
+import type { Rate } from "../../protocol/model.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import { isSameLimit, type LimitDeclaration } from "../../protocol/model/call-limits.ts";
 import { isLive, type Definition } from "../apps/app.ts";
@@ -11,7 +15,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { JobSettings, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Declared, Source } from "./ledger.ts";
+import type { Declared, Offer, Source } from "./ledger.ts";
 
 export function checkLimitsLevel(state: State): Refusal | undefined {
   return checkLevel(state, levelOf("limitDeclared"), "limits on calls");
@@ -69,11 +73,43 @@ const noSource: Source = { app: "", version: "", time: 0, worker: 0, workerTime:
 /** The declaration that would be in effect after this one was offered. */
 export function winnerOf(state: State, limit: LimitDeclaration, source: Source): LimitDeclaration {
   const known = state.ledger.limits.get(limit.name);
-  return !known || outranks(state, { limit, source }, known) ? limit : known.limit;
+  return known ? (changedBy(state, { limit, source }, known) ?? known).limit : limit;
+}
+
+/** Returns undefined if the offer changes nothing. */
+function changedBy(state: State, offered: Offer, known: Declared): Declared | undefined {
+  const before = known.offers ?? [known];
+  if (!isDeployed(state, offered))
+    return before.every((one) => outranks(state, offered, one)) ? offered : undefined;
+  const own = before.find(({ source }) => source.app === offered.source.app);
+  const others = before.filter((one) => one !== own && isDeployed(state, one));
+  const winner = own && !outranks(state, offered, own) ? own : offered;
+  if (winner === own && others.length === before.length - 1) return undefined;
+  if (others.length === 0) return winner;
+  const limit = others.reduce((sofar, other) => strictest(sofar, other.limit), winner.limit);
+  return { limit, source: winner.source, offers: [...others, winner] };
+}
+
+function isDeployed({ apps }: State, { source }: Offer): boolean {
+  const version = apps.get(source.app)?.versions.get(source.version);
+  return version !== undefined && isLive(version);
+}
+
+function strictest(a: LimitDeclaration, b: LimitDeclaration): LimitDeclaration {
+  const concurrency = Math.min(a.concurrency ?? Infinity, b.concurrency ?? Infinity);
+  const rate = a.rate && b.rate ? withinBoth(a.rate, b.rate) : (a.rate ?? b.rate);
+  return { ...a, ...(concurrency < Infinity && { concurrency }), ...(rate && { rate }) };
+}
+
+/** The lower average is not enough, because 3,000 per minute allows more than 100 in a second. */
+function withinBoth(a: Rate, b: Rate): Rate {
+  const count = Math.min(a.count, b.count);
+  const periodFor = (rate: Rate) => Math.ceil(rate.perMs / Math.floor(rate.count / count));
+  return { count, perMs: Math.max(periodFor(a), periodFor(b)) };
 }
 
 /** A newer app replaces even an equal declaration, which would otherwise yield to older workers once its own have left. */
-function outranks(state: State, offered: Declared, known: Declared): boolean {
+function outranks(state: State, offered: Offer, known: Offer): boolean {
   if (offered.source.app === "" && isSameLimit(offered.limit, known.limit)) return false;
   const [own, other] = [rankOf(state, offered), rankOf(state, known)];
   const at = own.findIndex((one, i) => one !== other[i]);
@@ -84,7 +120,7 @@ function outranks(state: State, offered: Declared, known: Declared): boolean {
  * A hosted app's version does not cover its code, so within one version the younger process wins. A tie goes to the
  * stricter limit, or the two would replace each other with every call.
  */
-function rankOf({ apps, workers, away }: State, { limit, source }: Declared): number[] {
+function rankOf({ apps, workers, away }: State, { limit, source }: Offer): number[] {
   const { concurrency = Infinity, rate } = limit;
   const strictness = [-concurrency, rate ? -rate.count / rate.perMs : -Infinity];
   if (source.app === "") return [1, source.time, 0, ...strictness];
@@ -97,10 +133,11 @@ function rankOf({ apps, workers, away }: State, { limit, source }: Declared): nu
 export function declare(turn: Turn, limit: LimitDeclaration, source: Source): void {
   const { state } = turn;
   const known = state.ledger.limits.get(limit.name);
-  if (known && !outranks(state, { limit, source }, known)) return;
+  const declared = known ? changedBy(state, { limit, source }, known) : { limit, source };
+  if (!declared) return;
   const isFull = !known && state.ledger.limits.size >= limits.declaredLimitsMax;
   const forgets = isFull ? unusedLimit(state) : "";
-  emit(turn, { kind: "limitDeclared", v: 1, limit, source, forgets });
+  emit(turn, { kind: "limitDeclared", v: 1, ...declared, forgets });
 }
 
 /** Returns the name of a limit that can be evicted, or "". Its next use declares it again. */

@@ -15,12 +15,12 @@ export function applyLimitEntry(state: State, entry: LimitEntry): void {
   const { ledger, waiters } = state;
   switch (entry.kind) {
     case "limitDeclared": {
-      const { limit, source, forgets } = entry;
+      const { limit, source, offers, forgets } = entry;
       const known = ledger.limits.get(limit.name);
       if (known && !isSameLimit(known.limit, limit))
         for (const waitQueue of waiters.waitQueues.values()) waiters.dueWaitQueues.add(waitQueue);
       ledger.limits.delete(forgets);
-      return void ledger.limits.set(limit.name, { limit, source });
+      return void ledger.limits.set(limit.name, { limit, source, ...(offers && { offers }) });
     }
     case "limitsTaken":
       return take(state, entry);

@@ -21,9 +21,15 @@ export interface Ledger {
   items: number;
 }
 
-export interface Declared {
+export interface Offer {
   readonly limit: LimitDeclaration;
   readonly source: Source;
+}
+
+/** The declaration in effect. */
+export interface Declared extends Offer {
+  /** Set if several apps use the limit: the declaration of each. `limit` is then within all of them. */
+  readonly offers?: readonly Offer[];
 }
 
 /** The code that has declared a limit. A bundle has no app, and the `time` of its job. */

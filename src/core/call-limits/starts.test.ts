@@ -340,6 +340,24 @@ describe("a deploy", () => {
     expect(cluster.running).toHaveLength(1);
   });
 
+  test("of another app can lower a limit but not raise it", () => {
+    const { cluster, deploy } = deployed([one]);
+    const deployOther = (version: string, limit: LimitDeclaration) => {
+      cluster.wait(10);
+      const manifest = { ...manifestOf([{ name: "u", ...using(limit) }], version), app: "other" };
+      return appWorker(cluster, `other-${version}`, manifest, { protocol: 7 });
+    };
+    const inEffect = () => cluster.state.ledger.limits.get(one.name)?.limit;
+    const rate = { count: 3_000, perMs: 60_000 };
+    deployOther("v1", { ...one, concurrency: 3, rate });
+    expect([cluster.running.length, inEffect()]).toEqual([1, { ...one, rate }]);
+    cluster.reload();
+    deploy("v2", { ...one, concurrency: 5, rate: { count: 100, perMs: 1_000 } });
+    expect(inEffect()).toEqual({ ...one, concurrency: 3, rate: { count: 100, perMs: 2_000 } });
+    deployOther("v2", { ...one, concurrency: 9 });
+    expect(inEffect()).toEqual({ ...one, concurrency: 5, rate: { count: 100, perMs: 1_000 } });
+  });
+
   test("adds a limit to the backlog, and removes it", () => {
     const { cluster, deploy } = deployed([]);
     const old = cluster.running;
