@@ -316,7 +316,7 @@ function describeSchedule(schedule: Schedule): string {
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }
 
-/** Up to 100,000 occurrences may wait, so only their number and the newest one count. */
+/** Any number of occurrences may wait, so only their number and the newest one count. */
 function describeHook(hook: Hook): unknown {
   const { name, setWall, paused, waiting, more, nextTime, jobs, failures } = hook;
   return [

@@ -151,10 +151,20 @@ export function bytesUnpacked(state: State): number {
     state.orderedKeys.size * bytesPerOrderedKey +
     (entries + settling) * bytesPerMapEntry +
     (state.ledger.limits.size > 0 ? bytesOfLimits(state) : 0) +
+    (state.hooks.size > 0 ? bytesOfOccurrences(state) : 0) +
     timers * bytesPerTimer +
     timerObjects * bytesPerTimerObject
   );
 }
+
+/** `state.bytes` has only an occurrence's object, but one that waits for long outlives the job whose strings it shares. */
+function bytesOfOccurrences({ hooks }: State): number {
+  let occurrences = 0;
+  for (const { waiting } of hooks.values()) occurrences += waiting.length;
+  return occurrences * bytesPerOccurrenceStrings;
+}
+
+const bytesPerOccurrenceStrings = 120;
 
 function bytesOfLimits({ ledger, waiters }: State): number {
   const calls = ledger.holds.size + waiters.invitations.size;

@@ -21,6 +21,7 @@ import {
   shareOf,
 } from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
+import { bytesPerOccurrence } from "./hooks/occurrences.ts";
 import { jobsInPhase } from "./jobs/phases.ts";
 import { spillsBacklog } from "./masters/level-table.ts";
 import { refuse, type Refusal } from "./refusal.ts";
@@ -79,10 +80,10 @@ export function holdsStarts(sized: Sized): boolean {
   return isCrowdedBy(sized, taskState.backoff);
 }
 
-/** The name of a hook that has no room for its jobs, and would lose occurrences if many more jobs ended (C6). */
+/** The name of a hook whose pending occurrences would outgrow the memory if many more jobs ended (C6). */
 export function laggingHook({ state, memory }: Sized): string | undefined {
-  for (const { name, paused, waiting } of state.hooks.values()) {
-    if (paused !== null || waiting.length < limits.hookWaitingMax / 2) continue;
+  for (const { name, waiting } of state.hooks.values()) {
+    if (waiting.length < limits.hookWaitingMax) continue;
     return shareOf(memoryUse(state, memory)) > limits.throttleShare ? name : undefined;
   }
   return undefined;
@@ -220,6 +221,12 @@ function howToFree(state: State): string {
   if (footprint.keys > half) {
     const kind = userKeys.size > state.clients.size ? "with `key`" : "from short-lived clients";
     return `Idempotency keys use most of it until they expire, so submit fewer jobs ${kind}.`;
+  }
+  const hook = state.hooks
+    .values()
+    .find(({ waiting }) => waiting.length * bytesPerOccurrence > half / 2);
+  if (hook) {
+    return `Hook ${hook.name} has ${plural(hook.waiting.length, "pending event")}. Resume, repair or remove it. \`skein hook get ${hook.name}\` shows why they wait.`;
   }
   if (payloads.size * bytesPerPayload + store.objects.size * bytesPerObject > half / 2) {
     return `It tracks ${plural(payloads.size, "large value")}. Delete finished jobs, or shorten their retention with \`skein queue set NAME --keep\`.`;

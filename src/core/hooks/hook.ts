@@ -38,8 +38,8 @@ export interface Hook {
   /** The occurrences that have no job yet, oldest first. */
   readonly waiting: WaitingOccurrence[];
   /**
-   * The counts of occurrences that did not fit in `waiting`. A webhook reports these counts. For a task, the occurrences
-   * are lost.
+   * The counts of occurrences that did not fit in `waiting`. A webhook reports these counts. For a task, they are
+   * occurrences that were lost below feature level 12.
    */
   more: HookCounts;
   /** No job is made before this cluster time. */

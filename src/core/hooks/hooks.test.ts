@@ -209,15 +209,15 @@ describe("a hook", () => {
     expect(encodeState(cluster.state)).not.toHaveProperty("hooks");
   });
 
-  test("counts what it loses once too much waits", () => {
+  test("drops no occurrence, however many wait", () => {
     const cluster = new HookCluster();
     cluster.set("refund");
     cluster.change("refund", { kind: "paused", reason: "" });
     cluster.fail();
     const { waiting, more } = present(cluster.state.hooks.get("refund"), "the hook");
-    while (waiting.length < limits.hookWaitingMax) waiting.push(present(waiting[0], "the first"));
+    while (waiting.length < 100_000) waiting.push(present(waiting[0], "the first"));
     cluster.fail();
-    expect([waiting.length, more]).toEqual([limits.hookWaitingMax, { "job.failed": 1 }]);
+    expect([waiting.length, more]).toEqual([100_001, {}]);
   });
 
   test("waits while its job is refused, says so once, and then loses nothing", () => {
@@ -236,7 +236,22 @@ describe("a hook", () => {
     expect(cluster.state.hooks.get("refund")?.refused).toBeNull();
   });
 
-  test("that has no room for its jobs holds back other jobs before it would lose an occurrence", () => {
+  test("that is paused holds back other jobs once its occurrences have filled the memory", () => {
+    const cluster = new HookCluster();
+    cluster.set("refund");
+    cluster.change("refund", { kind: "paused", reason: "" });
+    cluster.fail();
+    const { waiting } = present(cluster.state.hooks.get("refund"), "the hook");
+    while (waiting.length < limits.hookWaitingMax) waiting.push(present(waiting[0], "one"));
+    cluster.setQueue({}, true, "later");
+    const job = cluster.submit({ spec: { queue: "later" } });
+    cluster.memory = [masterWithRoom(1)];
+    cluster.setQueue({}, false, "later");
+    expect(cluster.letters(job)).toBe("r");
+    expect(cluster.trySubmit()).toMatchObject({ hint: expect.stringContaining("Hook refund") });
+  });
+
+  test("that has no room for its jobs holds back other jobs before it outgrows the memory", () => {
     const cluster = new HookCluster();
     cluster.set("refund");
     cluster.setQueue({}, true, "later");
@@ -244,7 +259,7 @@ describe("a hook", () => {
     cluster.memory = [masterWithRoom(1)];
     cluster.end(first, failed);
     const { waiting } = present(cluster.state.hooks.get("refund"), "the hook");
-    while (waiting.length < limits.hookWaitingMax / 2) waiting.push(present(waiting[0], "one"));
+    while (waiting.length < limits.hookWaitingMax) waiting.push(present(waiting[0], "one"));
     cluster.setQueue({}, false, "later");
     expect(cluster.letters(second)).toBe("r");
     waiting.length = 1;

@@ -8,7 +8,11 @@ import { webhookTask } from "../../protocol/model/hooks.ts";
 import type { EndState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import { mutesTaskDownOfHooks, mutesUndoAlertsOfHooks } from "../masters/old-rules.ts";
+import {
+  keepsAllOccurrences,
+  mutesTaskDownOfHooks,
+  mutesUndoAlertsOfHooks,
+} from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { causeOf } from "../steps/causes.ts";
 import type { AlertSet } from "../alerts/alert.ts";
@@ -74,10 +78,14 @@ function isTaskOfHooks({ hooks, kinds }: State, task: string): boolean {
   return own.length > 0 && own.every(({ spec }) => spec.hook !== undefined);
 }
 
+const oldWaitingMax = 100_000;
+
+/** Pending occurrences count toward the memory, so a forgotten hook ends in refusals of new work, and not in a loss. */
 function add(state: State, hook: Hook, occurrence: WaitingOccurrence): void {
   const { waiting, more } = hook;
   const isWebhook = hook.settings.target.kind === "webhook";
-  if (waiting.length < (isWebhook ? limits.webhookExamplesMax : limits.hookWaitingMax)) {
+  const ofTask = keepsAllOccurrences(state) ? Infinity : oldWaitingMax;
+  if (waiting.length < (isWebhook ? limits.webhookExamplesMax : ofTask)) {
     waiting.push(occurrence);
     state.bytes += bytesPerOccurrence;
     return;

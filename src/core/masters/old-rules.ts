@@ -127,3 +127,6 @@ export const keepsStrictestLimit = from(12);
 
 /** A tenant with few ready tasks takes its turns from the slowest class of its queue. Before, its own class decided. */
 export const favorsSmallTenants = from(12);
+
+/** A hook that runs a task keeps all its pending occurrences. Before, it dropped those past 100,000. */
+export const keepsAllOccurrences = from(12);

@@ -38,7 +38,7 @@ const hookSchema = lazyObject(() => ({
   stopped: z.object({ why: z.string(), hint: z.string().nullable() }).nullable(),
   /** The occurrences that have no job yet. */
   waiting: z.int(),
-  /** The occurrences that were dropped because too many were pending. */
+  /** The occurrences that were dropped because too many were pending, which happens only below feature level 12. */
   lost: z.int(),
   /** All jobs that it has created, and those that have failed since the last one that succeeded. */
   jobs: z.int(),

@@ -64,11 +64,12 @@ export const triggerLimits = {
    */
   hookTasksMax: 100,
   /**
-   * Maximum number of occurrences queued in the masters' memory for a hook that is paused or cannot create its jobs.
-   * @reached Further occurrences are dropped and counted as lost.
+   * Number of pending occurrences from which a hook is lagging, because it is paused or cannot create its jobs. They are
+   * kept in the masters' memory.
+   * @reached Nothing is dropped. The status warns, and if the memory is full, no new job starts until the hook has caught up.
    * @user
    */
-  hookWaitingMax: 100_000,
+  hookWaitingMax: 50_000,
   /**
    * Maximum number of jobs that hooks create per batch, so that other requests are not starved when thousands of jobs
    * fail together.

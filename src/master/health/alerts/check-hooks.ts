@@ -4,6 +4,8 @@ import type { Hook } from "../../../core/hooks/hook.ts";
 import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { count } from "../../../text/format.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../display/schedule-text.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
@@ -13,7 +15,8 @@ import { restoredText } from "./sentences.ts";
 /** `token` is the cluster's own. */
 export function checkHooks(state: State, token: string, wall: number): Alert[] {
   const alerts = [...state.hooks.values()].flatMap((hook) => {
-    const stopped = hook.paused === null && whyHookStopped(state, hook, token, wall);
+    if (hook.paused !== null) return checkPaused(hook);
+    const stopped = whyHookStopped(state, hook, token, wall);
     if (!stopped) return [];
     const hint = stopped.hint ?? `skein hook get ${hook.name}`;
     return raise("HookStopped", `Hook ${hook.name} has stopped. ${stopped.why}`, {
@@ -22,6 +25,15 @@ export function checkHooks(state: State, token: string, wall: number): Alert[] {
     });
   });
   return [...alerts.slice(0, pastLimits.alertsEachMax), ...checkRestored(state)];
+}
+
+/** A pause is deliberate, but a forgotten one would eventually fill the memory. */
+function checkPaused({ name, paused, waiting }: Hook): Alert[] {
+  if (waiting.length < limits.hookWaitingMax || paused === restoredReason) return [];
+  const text = `Hook ${name} is paused, and more than ${count(limits.hookWaitingMax)} events wait for it in the masters' memory.`;
+  return [
+    raise("HookStopped", text, { about: name, level: "warn", hint: `skein hook resume ${name}` }),
+  ];
 }
 
 function checkRestored({ hooks }: State): Alert[] {
