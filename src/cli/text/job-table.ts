@@ -81,6 +81,10 @@ const nameColumns: readonly Column<JobView>[] = [
 
 function detailColumns(now: number): Column<JobView>[] {
   return [
+    {
+      title: "RETRY",
+      cell: ({ retriedBy }) => (retriedBy ? `retried as ${shortId(retriedBy)}` : ""),
+    },
     { title: "WAITING", cell: (job) => waitingText(job, now) ?? "", shrinks: true },
     { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },
     { title: "INPUT", cell: (job) => inputOf(job) ?? "", shrinks: true },

@@ -104,7 +104,7 @@ export const undoSchema = lazyObject(() => ({
   /** The undo's job, or its latest retry. It is null while the undo is pending. */
   job: z.string().nullable(),
   state: z.enum(["pending", ...jobStates]),
-  /** For a pending undo: a phrase that completes "It waits for". */
+  /** For an undo that cannot start yet: a phrase that completes "It waits for". */
   waitsFor: z.string().optional(),
 }));
 export type UndoView = z.infer<typeof undoSchema>;

@@ -5,10 +5,12 @@ import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { lossAt } from "../../../core/lost-commits/lost-commits.fixture.ts";
 import { heldBackText } from "../../../display/lost-commits-text.ts";
 import type { LossView } from "../../../protocol/point-in-time/incident-routes.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { checkLostCommits } from "../../health/alerts/check-lost-commits.ts";
 import { ApiWorld, workerInfo } from "../api-world.fixture.ts";
-import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
+import { fail, running, viewOf } from "../jobs/flow-world.fixture.ts";
+import { enqueue } from "../tokens/app-role.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
@@ -58,13 +60,13 @@ test("a new job with an id is listed before it reaches a once step, because the 
     otherAnswers: false,
     started: [],
   });
-  const enqueue = (id: string, options: object) =>
+  const pay = (id: string, options: object) =>
     world.post("/v1/enqueue", { jobs: [{ task: "pay", input: 1, id, ...options }] });
   const ordered = { concurrency: { key: "account", hold: true } };
-  await enqueue("earlier", ordered);
+  await pay("earlier", ordered);
   await lose();
-  await enqueue("blocked", ordered);
-  await enqueue("delayed", { delay: "1h", queue: "later" });
+  await pay("blocked", ordered);
+  await pay("delayed", { delay: "1h", queue: "later" });
   const rows = async () => {
     const items = (await listed())["items"] as LossView["items"]; // The route's schema says so.
     return items.map((item) => `${item.callerId}: ${heldBackText(item)}`);
@@ -93,6 +95,18 @@ test("a job that a loss does not list is not retried until lost retries are rule
   );
   await acknowledge({ retries: true });
   expect(await retry()).toMatchObject([{ ok: true }]);
+});
+
+test("a recovery learns that an undo is held back", async () => {
+  await world.register("w1", { cpu: 4_000 }, manifestOf([{ name: "book", undo: true }]));
+  const id = await enqueue(world, { task: "book" });
+  await running(world, id);
+  await world.call("PATCH", "/v1/queues/default", { body: JSON.stringify({ paused: true }) });
+  await world.report(1, id, [{ code: endReasons.error.code }]);
+  await lose();
+  const { json } = await world.post("/v1/jobs:retry", { ids: [id], dryRun: true, recover: true });
+  const waitsFor = expect.stringContaining("skein journal acknowledge");
+  expect(json["items"]).toMatchObject([{ undos: [{ job: expect.any(String), waitsFor }] }]);
 });
 
 test("the status suggests listing the jobs, because releasing them unchecked repeats their work", async () => {

@@ -1,6 +1,10 @@
 // Decides whether a bulk retry may retry a given job, and reports what the recovering client needs to know about it
 // (I21). A bulk retry is never forced, so it also skips any job that the lineage check refuses.
 
+import { lostCommitsWaitText } from "../../../core/explain/lost-commits.ts";
+import { withheldOf, type CommitLoss } from "../../../core/lost-commits/commit-loss.ts";
+import { blockingLoss, openLoss } from "../../../core/lost-commits/exposure.ts";
+import type { Job, State } from "../../../core/state.ts";
 import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
 import { undoBackoffMs } from "../../../core/undos/wake.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -95,7 +99,9 @@ function owedUndos({ master }: ApiContext, { spec: { undoOf } }: JobJson, lineag
     const viewOf = (of: string, undo: UndoView): OwedUndoView => {
       const [original, run] = [jobOf(of), jobOf(undo.job)];
       const names = { callerId: original?.callerId || undefined, tenant: original?.spec.tenant };
-      return { ...undo, of, ...names, backoffMs: run && undoBackoffMs(state, run) };
+      const loss = run?.ended === "" && holdingLoss(state, run);
+      const held = loss && { waitsFor: lostCommitsWaitText(loss) };
+      return { ...undo, of, ...names, ...held, backoffMs: run && undoBackoffMs(state, run) };
     };
     const needed = sameWorkOf(lineage).flatMap(({ id, number }) =>
       openUndos(state, number).items.map((undo) => viewOf(id, undo)),
@@ -103,6 +109,11 @@ function owedUndos({ master }: ApiContext, { spec: { undoOf } }: JobJson, lineag
     const own = undoOf && openUndo(state, jobOf(undoOf.job)?.number ?? 0, undoOf.task);
     return { needed, own: own ? [viewOf(undoOf.job, own)] : [] };
   });
+}
+
+function holdingLoss(state: State, run: Job): CommitLoss | undefined {
+  const isWithheld = withheldOf(state, run.number, 0) !== undefined;
+  return blockingLoss(state, run) ?? (isWithheld ? openLoss(state, run.spec.queue) : undefined);
 }
 
 /** The manual retry of a child belongs to the parent of its original. */

@@ -248,6 +248,15 @@ describe("why", () => {
     expect(await why(job)).toMatchObject({ verdict: `It has finished: ${text}.` });
   });
 
+  test("names the step whose error has failed the task", async () => {
+    const worker = await world.register();
+    const job = await world.submit([1]);
+    await running(world, job);
+    const value = Buffer.from(JSON.stringify({ message: "declined", endedBy: "charge" }));
+    await world.report(worker, job, [{ task: 0, code: endReasons.error.code, value }]);
+    expect((await why(job))["verdict"]).toMatch(/^It has finished in step "charge": .*declined/);
+  });
+
   test.each([
     ["all", "job ID (echo), which has failed: skein why SHORT"],
     ["each", "task ID/0 (echo), which has failed: skein why SHORT/0"],

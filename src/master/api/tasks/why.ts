@@ -12,12 +12,12 @@ import { shellWord } from "../../../text/shell/command-line.ts";
 import { toolText } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
-import { hasStepRetry } from "../../../protocol/model/steps.ts";
+import { hasStepRetry, outsideSteps } from "../../../protocol/model/steps.ts";
 import { capitalized, plural, shortId, timeSpan } from "../../../text/format.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
-import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
+import { errorField, errorMessage, firstLine } from "../../storage/archive/error-message.ts";
 import { inheritedStalls } from "../../health/alerts/check-progress.ts";
 import { whyNoRoom } from "../../health/alerts/check-database.ts";
 import { memoryReasons } from "../../health/alerts/check-memory.ts";
@@ -226,9 +226,12 @@ function retired(id: string, task: number, record: TaskRecord): WhyView {
 }
 
 function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): WhyView {
-  const verdict = `It has finished: ${endText(outcome)}.`;
-  const reasons = [{ rule: "ended", text: verdict, workers: [] }];
   const { state } = outcomeReason(outcome.code);
+  const step = state === "failed" ? errorField(outcome.value, "endedBy") : undefined;
+  const where =
+    step === undefined || step === outsideSteps ? "" : ` in step ${JSON.stringify(step)}`;
+  const verdict = `It has finished${where}: ${endText(outcome)}.`;
+  const reasons = [{ rule: "ended", text: verdict, workers: [] }];
   return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
 }
 
