@@ -388,7 +388,8 @@ describe("a response", () => {
       expect(free.status).toBe(after ? 200 : 404);
       for (const id of ["theirs", "none"]) expect(await streamOf(id, "acme", after)).toEqual(free);
     }
-    // The cursor of a job that once had the id does not lead to it.
+    // The cursor of a job that once had the id does not lead to it. Only a job without a tenant can pass an id on.
+    await fail(await add("theirs", { reuseId: true, tenant: undefined }), '"shared"');
     await add("theirs", { reuseId: true, ...later });
     expect((await streamOf("theirs", "acme", `${theirs}.0.1.0`)).text).not.toContain("secret");
     await expect(streamOf("none", undefined as never)).rejects.toMatchObject({ code: "invalid" });

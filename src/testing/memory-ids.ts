@@ -45,8 +45,13 @@ export function enqueueIn(jobs: MemoryJobs, sent: Sent) {
  * A job that the task has referred to but not enqueued may never have existed, for example if a cancel precedes the first
  * enqueue.
  */
-function isIdFree({ state, enqueued }: MemoryJob, { reuseId }: Sent, { callKey }: Call): boolean {
+function isIdFree(
+  { state, enqueued }: MemoryJob,
+  { reuseId, tenant }: Sent,
+  { callKey }: Call,
+): boolean {
   if (!enqueued || state === "deleted") return true;
+  if (tenant !== undefined && (enqueued.tenant ?? tenant) !== tenant) return false;
   return state === "cancelled" && reuseId === true && callKey !== calls.get(enqueued)?.callKey;
 }
 

@@ -35,6 +35,16 @@ test("a name belongs to its task, whoever enqueues it", () => {
   expect(ended(...jobs)).toEqual([false, true, false]);
 });
 
+test.each(["follow", "replace", "skip"] as const)(
+  "a job neither replaces nor yields to that of another tenant, with overlap %s",
+  (overlap) => {
+    const first = enqueue("order", "ana", { tenant: "acme" });
+    const spec = specOf("order", "ana", { tenant: "globex", overlap });
+    expect(cluster.trySubmit({ spec })).toMatchObject({ code: "conflict" });
+    expect(ended(first)).toEqual([false]);
+  },
+);
+
 test("a submitted function or command has its own names for each submitter", () => {
   const submit = (task: string, more: Partial<JobSpec> = {}) =>
     cluster.submit({ spec: { task, by: "ana", unique: "7", delayMs: 5_000, ...more } });

@@ -7,6 +7,7 @@ import { jobNumbered, present } from "../invariants.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
+import { areOfDifferentTenants } from "../tenancy/shared-names.ts";
 
 /** 0.11.0 knows only the scope "submitter", and "task" for named jobs. */
 const allScopesLevel = 12;
@@ -49,6 +50,11 @@ export function areNamesakes(a: JobSettings, b: JobSettings): boolean {
   if (a.uniqueScope === "app" || b.uniqueScope === "app")
     return areNamed && (app === otherApp || a.task === b.task);
   return a.by === b.by && !areOfSeparateApps(a, b);
+}
+
+/** Whether the later of two jobs makes the other's retry needless. One tenant's job does not do another's work. */
+export function areSameWork(a: JobSettings, b: JobSettings): boolean {
+  return areNamesakes(a, b) && !areOfDifferentTenants(a, b);
 }
 
 /** Equal for the jobs that have the same name in the same scope. The replay of released journals depends on it. */

@@ -14,7 +14,7 @@ import { present } from "../invariants.ts";
 import { checkDelayMax, debounced, isOverdue } from "../flows/debounce.ts";
 import { checkUniqueScope, namesakesOf, withUniqueScope } from "../flows/unique.ts";
 import { withFormerKey } from "../apps/former-keys.ts";
-import { withDeclaredKey } from "../apps/retry-keys.ts";
+import { withDeclaredKey, withDeclaredOrderedKey } from "../apps/retry-keys.ts";
 import type { Actor } from "../audit.ts";
 import { isOfApp } from "../flows/families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -33,7 +33,8 @@ import { isAwaited } from "../undos/status.ts";
 import { awaitedKeyOf } from "../settling/key-checks.ts";
 import { checkOwnTask } from "../apps/scope.ts";
 import { blocksReplacement, replacedChild } from "../settling/replacements.ts";
-import { checkNamesakes, inheritedTenant, senderOf } from "../tenancy/inheritance.ts";
+import { inheritedTenant, senderOf } from "../tenancy/inheritance.ts";
+import { checkNamesakes } from "../tenancy/shared-names.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -234,11 +235,14 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const tenant = given.sender && inheritedTenant(alone, given.sender);
   const owned = tenant === undefined ? alone : Object.assign({}, alone, { tenant });
   const mayHaveKey = owned.concurrency !== null || owned.retryOf !== null;
-  const spec = withUniqueScope(state, mayHaveKey ? withCurrentKey(state, owned, given) : owned);
+  const current = mayHaveKey
+    ? withCurrentKey(state, withDeclaredOrderedKey(state, owned, given.parts), given)
+    : owned;
+  const spec = withUniqueScope(state, current);
   const request = spec === given.spec ? given : { ...given, spec };
   const misused = checkDelayMax(spec) ?? (spec.uniqueScope && checkUniqueScope(state, spec));
   if (misused) return misused;
-  if (spec.unique !== undefined) return submitUnique(turn, request, tenant !== undefined);
+  if (spec.unique !== undefined) return submitUnique(turn, request);
   return checkJob(turn, request) ?? { ok: true, job: createJob(turn, request), isNew: true };
 }
 
@@ -248,12 +252,12 @@ function withCurrentKey(state: State, spec: JobSpec, { parts }: SubmitRequest): 
 }
 
 /** If unfinished jobs have the same unique name, the new job is skipped, replaces them, or waits for them. */
-function submitUnique(turn: Turn, request: SubmitRequest, inheritsTenant: boolean): Submitted {
+function submitUnique(turn: Turn, request: SubmitRequest): Submitted {
   const { spec, key, id } = request;
   const earlier = namesakesOf(turn.state, spec);
   const newest = earlier.at(-1);
   if (newest && spec.overlap === "skip") {
-    const foreign = inheritsTenant && checkNamesakes(spec, [newest]);
+    const foreign = checkNamesakes(spec, [newest]);
     if (foreign) return foreign;
     if (key) emit(turn, { kind: "keyNoted", v: 1, job: newest.number, key, skipped: true });
     return { ok: true, job: newest.number, isNew: false, skipped: true };
@@ -262,7 +266,7 @@ function submitUnique(turn: Turn, request: SubmitRequest, inheritsTenant: boolea
   if (refusal) return refusal;
   const follows = spec.overlap === "replace" ? [] : toFollow(turn, earlier);
   const replaced = earlier.filter((other) => !follows.includes(other));
-  const foreign = inheritsTenant && checkNamesakes(spec, replaced);
+  const foreign = checkNamesakes(spec, replaced);
   if (foreign) return foreign;
   for (const other of replaced) {
     const forbidden = checkMayReplace(turn.state, request, other);

@@ -156,10 +156,34 @@ describe("the retry of a job from before a deploy", () => {
       byCustomer("bill", { limit: 1 }, "bill:"),
       { key: "bill:acme", limit: 1 },
     ],
+    [
+      "a fixed ordered key",
+      "bill",
+      fixed({ limit: 1, hold: true }),
+      { key: "api", limit: 1, hold: true },
+    ],
+    [
+      "an ordered key from its input",
+      byCustomer("bill", { limit: 3 }),
+      byCustomer("bill", { limit: 1, hold: true }),
+      { key: "acme", limit: 1, hold: true },
+    ],
+    [
+      "the prefix of an ordered key",
+      byCustomer("bill", { limit: 1, hold: true }),
+      byCustomer("bill", { limit: 1, hold: true }, "bill:"),
+      { key: "bill:acme", limit: 1, hold: true },
+    ],
   ])("gets %s that the deploy has added", ([, before, after, expected]) => {
     const old = failedUnder(before);
     deploy(after);
     expect(retry(old).spec.concurrency).toEqual(expected);
+  });
+
+  test("waits for the holder of the ordered key that the deploy has added", () => {
+    const old = failedUnder("bill");
+    deploy(byCustomer("bill", { limit: 1, hold: true }));
+    expect(cluster.phases(enqueue("bill"), retry(old))).toBe("running blocked");
   });
 
   test("keeps the former prefix while other jobs of its task have it", () => {

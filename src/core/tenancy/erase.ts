@@ -7,7 +7,9 @@ import { namedSpec } from "../apps/named-spec.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { bucketId } from "../call-limits/ledger.ts";
 import { deletedAtOnce, deleteJobs, type JobName } from "../deletion/delete.ts";
+import { pinKey } from "../ids/pin.ts";
 import { withInputKeys } from "../jobs/input-keys.ts";
+import type { RequestKey } from "../jobs/request-key.ts";
 import { stopJob } from "../jobs/stop.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
@@ -65,7 +67,12 @@ export function beginErasure(turn: Turn, request: BeginErasureRequest): Answer {
 export type ErasureStep =
   | { readonly kind: "removeSchedules" | "end" }
   | { readonly kind: "cancel"; readonly jobs: readonly JobNumber[] }
-  | { readonly kind: "delete"; readonly jobs: readonly JobName[] }
+  /** `notes` let a resent enqueue recognize its job (K16). */
+  | {
+      readonly kind: "delete";
+      readonly jobs: readonly JobName[];
+      readonly notes: readonly RequestKey[];
+    }
   | { readonly kind: "countRows"; readonly rows: number };
 
 export interface EraseRequest {
@@ -88,6 +95,7 @@ export function erase(turn: Turn, { of, term, step }: EraseRequest): Answer<{ ch
     case "cancel":
       return { ok: true, changed: cancel(turn, erasure, step.jobs) };
     case "delete": {
+      for (const key of step.notes) pinKey(turn, { kind: "pinKey", key, job: 0 });
       const deleted = remove(turn, erasure, step.jobs);
       return deleted.ok ? counted(turn, erasure, "jobs", deleted.changed) : deleted;
     }

@@ -1,11 +1,7 @@
 // Gives the jobs and schedules that a task creates the tenant of that task, unless they have their own (I30).
-//
-// The caller has not specified an inherited tenant, so it must never silently decide who owns a shared name. Otherwise
-// one tenant's job could replace another's, or do the work of several tenants and be erased with one of them.
 
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Parent } from "../flows/flow.ts";
-import { refuse, type Refusal } from "../refusal.ts";
 import type { ScheduleSettings } from "../schedules/schedule.ts";
 import type { Job, JobSettings } from "../state.ts";
 
@@ -37,23 +33,14 @@ export function inheritedTenant(spec: JobSpec, sender: Sender | undefined): stri
   return spec.tenant === undefined && !spec.keysFrom?.tenant ? sender.tenant : undefined;
 }
 
-/** `others` are the jobs that a job with an inherited tenant would replace, or be skipped for. */
-export function checkNamesakes(spec: JobSpec, others: readonly Job[]): Refusal | undefined {
-  const isForeign = ({ spec: { tenant } }: Job) => tenant !== undefined && tenant !== spec.tenant;
-  if (!others.some(isForeign)) return undefined;
-  return refuseName(`The unique name ${JSON.stringify(spec.unique)} belongs to a job`);
-}
-
 /** A schedule that exists without a tenant stays so, because the tasks of any tenant may be setting it. */
 export function settingsWithTenant(
   settings: ScheduleSettings,
   before: ScheduleSettings | undefined,
-  { name, sender }: { readonly name: string; readonly sender?: Sender | undefined },
-): ScheduleSettings | Refusal {
+  sender: Sender | undefined,
+): ScheduleSettings {
   const tenant = inheritedTenant(settings.spec, sender);
   if (tenant === undefined || (before && before.spec.tenant === undefined)) return settings;
-  if (before && before.spec.tenant !== tenant)
-    return refuseName(`The name ${JSON.stringify(name)} belongs to a schedule`);
   const { spec, given, fingerprint } = settings;
   return {
     ...settings,
@@ -61,10 +48,4 @@ export function settingsWithTenant(
     ...(given && { given: { ...given, tenant } }),
     fingerprint: `${fingerprint} ${tenant}`,
   };
-}
-
-function refuseName(start: string): Refusal {
-  return refuse("conflict", `${start} of another tenant than that of the calling task.`, {
-    hint: "Include ctx.tenant in the name. If all tenants share the work, pass `tenant: null`.",
-  });
 }

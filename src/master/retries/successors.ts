@@ -1,6 +1,6 @@
 // Searches the archive for a later job with a job's caller id or unique name (I14).
 
-import { areNamesakes } from "../../core/flows/unique.ts";
+import { areNamesakes, areSameWork } from "../../core/flows/unique.ts";
 import { fieldIs, type IsTerm } from "../../protocol/filter.ts";
 import { jobWithId } from "../lineage/load.ts";
 import { decodeJob, type JobJson } from "../storage/archive/job-json.ts";
@@ -13,7 +13,7 @@ export async function successorOf(master: Master, job: JobJson): Promise<string 
   if (job.idReusedBy !== undefined || job.spec.unique === undefined) return job.idReusedBy;
   // Only the archive marks the predecessor of a deleted job.
   const row = await jobWithId(master.archive, job.id);
-  return row?.supersededBy ?? laterNamesake(master, job, () => true);
+  return row?.supersededBy ?? laterNamesake(master, job, ({ spec }) => areSameWork(job.spec, spec));
 }
 
 /** The core also knows the successors that were deleted, or that share only an ordered key. */

@@ -142,6 +142,20 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await runsOf("again")).toBe(2);
   });
 
+  test("a call right after the commit reaches the job that reuses the id", async () => {
+    for (const input of ["first", "second", "third"]) {
+      await run(jobs.sql("echo", input, { id: "reused", reuseId: true }));
+      expect(await jobOf("reused").result(patient)).toBe(input);
+    }
+  });
+
+  test("a cancel of a selection includes the job that was just committed", async () => {
+    for (const tenant of ["t1", "t2", "t3"]) {
+      await run(jobs.sql("echo", tenant, { tenant, delay: "1h" }));
+      expect(await createProducer({ skein }).where({ tenant }).cancel()).toMatchObject({ done: 1 });
+    }
+  });
+
   test("rows with an ordered key are queued in their order, and one without hold is accepted too", async () => {
     const concurrency = { key: "7", hold: true };
     await run(jobs.sql("echo", 0, { id: "front", concurrency, delay: "1h" }));

@@ -169,7 +169,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/deciding/feed.ts",
     '    case "idReused":\n',
     "",
-    6_400_005,
+    6_400_013,
   ),
   one(
     "undo: it starts before the attempt is released",

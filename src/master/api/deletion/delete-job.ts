@@ -27,7 +27,7 @@ import { wholeId } from "../jobs/filter-terms.ts";
 import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
-import { noteDeletion } from "../resends/deleted-jobs.ts";
+import { noteDeletion } from "../../lineage/deleted-jobs.ts";
 
 export interface FilteredCleanup extends Omit<Cleanup, "above"> {
   /** All jobs that the filter has matched. */

@@ -103,6 +103,35 @@ test("a tenant's jobs in every state and its schedules go, and nothing of anothe
   expect((await erase()).json).toMatchObject({ done: true, jobs: 0 });
 });
 
+test("an enqueue that is resent after the erasure does not bring its job back", async () => {
+  const jobs = [{ task: "order", id: "7", tenant: "acme", ...later }];
+  const send = (key: string) =>
+    world.post("/v1/enqueue", { jobs }, { headers: { "idempotency-key": key } });
+  const first = await send("first");
+  await erase();
+  expect((await send("first")).json).toMatchObject({ items: [{ id: "7", created: true }] });
+  expect([first.status, await left()]).toEqual([200, []]);
+  await send("second");
+  expect(await left()).toHaveLength(1);
+});
+
+test("a schedule cannot replace that of another tenant", async () => {
+  const set = async (body: object) => (await schedule("digest", body)).json["code"];
+  await set({ options: { tenant: "acme" } });
+  expect(await set({ options: { tenant: "globex" } })).toBe("conflict");
+  expect(await set({ task: "bill", inputs: [{ org: "acme" }] })).toBeUndefined();
+  expect(await set({ task: "bill", inputs: [{ org: "globex" }] })).toBe("conflict");
+});
+
+test("a later job of another tenant with the same unique name supersedes no failed job", async () => {
+  const job = await ofAcme({ unique: "sync" });
+  await fail(world, job);
+  await succeed(world, await ofAcme({ unique: "sync", tenant: "globex" }));
+  await erase({ tenant: "globex" });
+  await succeed(world, await ofAcme({ unique: "sync", tenant: "initech" }));
+  expect((await world.post("/v1/jobs:retry", { ids: [job] })).json["done"]).toBe(1);
+});
+
 test("more jobs than one request can name go in slices", async () => {
   const jobs = Array.from({ length: 700 }, () => ({ task: "order", tenant: "acme", ...later }));
   for (let n = 0; n < 3; n++) await world.post("/v1/enqueue", { jobs });

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { bulkSchema, type BulkItem } from "../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../protocol/views.ts";
-import { deletedJobs } from "../resends/deleted-jobs.ts";
+import { deletedJobs } from "../../lineage/deleted-jobs.ts";
 import { changeAll, partJobs } from "./bulk.ts";
 import { fail, running, succeed, viewOf, w1 } from "./flow-world.fixture.ts";
 import {

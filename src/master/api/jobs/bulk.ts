@@ -85,6 +85,8 @@ export async function handleCancelJobs(
   call: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { bearer: actor, body } = call;
+  // The caller may have just committed one of the jobs that it means.
+  if (body.upTo === undefined) await context.master.committedJobs?.catchUp();
   const thisTry = new BulkTry(context, call);
   const unfinished = [{ states: liveStates, terms: [] }];
   const failed = { states: ["failed"], terms: [fieldIs("replaced", "false")] } as const;

@@ -33,7 +33,14 @@ import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
 import { findEach, fitForBatch, liveJobOf, mayBeArchived } from "./messages.ts";
 import { subscriberSpecs } from "./messages.ts";
-import { changing, isSameCall, judgeRepeats, withTenantSource, type Repeat } from "./repeats.ts";
+import {
+  changing,
+  isForeign,
+  isSameCall,
+  judgeRepeats,
+  withTenantSource,
+  type Repeat,
+} from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 import type { Answer, Sender, PendingEnqueue } from "./pending-enqueue.ts";
@@ -229,7 +236,9 @@ function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<P
     const job = master.loop.peek((state) =>
       one.member.topic ? liveJobOf(state, one) : jobOfCaller(state, one.task, one.id),
     );
-    one.reuses = job && takesOver(one, foundOf(job)) ? job.number : 0;
+    const isReused =
+      job && takesOver(one, foundOf(job)) && !isForeign(master, one.member, job.spec);
+    one.reuses = isReused ? job.number : 0;
     if (job && one.reuses === 0) repeats.add(one);
   }
   return repeats;
@@ -346,12 +355,16 @@ async function answerFrom(
   const repeats: (Repeat & { readonly wanted: PendingEnqueue })[] = [];
   for (const wanted of some) {
     const job = found.get(wanted);
-    if (job && takesOver(wanted, job)) wanted.reuses = job.number;
-    else if (job) {
-      wanted.found = { id: wanted.id, jobId: job.id, created: false, state: job.state };
-      const hasCreated = (jobId: string) => thisTry?.hasCreated(wanted, jobId) ?? false;
-      repeats.push({ wanted, member: wanted.member, found: wanted.found, hasCreated });
+    if (!job) continue;
+    const asksToReuse = takesOver(wanted, job);
+    if (asksToReuse && !isForeign(context.master, wanted.member, job)) {
+      wanted.reuses = job.number;
+      continue;
     }
+    wanted.found = { id: wanted.id, jobId: job.id, created: false, state: job.state };
+    const hasCreated = (jobId: string) => thisTry?.hasCreated(wanted, jobId) ?? false;
+    if (asksToReuse) wanted.answer = new IdConflict(wanted, "tenant");
+    else repeats.push({ wanted, member: wanted.member, found: wanted.found, hasCreated });
   }
   const answers = await judgeRepeats(context, repeats, actor.taskToken);
   for (const [i, { wanted }] of repeats.entries())

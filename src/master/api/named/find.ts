@@ -6,7 +6,7 @@ import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { JobState } from "../../../protocol/model.ts";
+import { isEndState, type JobState } from "../../../protocol/model.ts";
 import { addressOf, messageOfJob } from "../../../protocol/model/topics.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { CallerDetail, CallerJob } from "../../storage/archive/archive.ts";
@@ -25,6 +25,7 @@ export interface FoundJob extends Pick<CallerJob, CallerDetail> {
   readonly id: string;
   readonly state: JobState;
   readonly callKey?: string | undefined;
+  readonly tenant?: string | undefined;
 }
 
 /**
@@ -73,7 +74,7 @@ export async function findVisible(
   callers: readonly CallerRef[],
   detail?: CallerDetail,
 ): Promise<(FoundJob | undefined)[]> {
-  const all = await findAll(context.master, callers, detail);
+  const all = await findCommitted(context.master, callers, detail);
   if (!scope) return all;
   const visible = all.map(async (job) => {
     if (job?.row) return appOfJob(specOfRow(job.row)) === scope.app ? job : undefined;
@@ -85,6 +86,21 @@ export async function findVisible(
     }
   });
   return Promise.all(visible);
+}
+
+/**
+ * A committed row of the outbox may be about to reuse the id of an ended job. Its sender means the new job, and must
+ * not get the earlier one's result, or have its cancel applied to that job.
+ */
+async function findCommitted(master: Master, callers: readonly CallerRef[], detail?: CallerDetail) {
+  const all = await findAll(master, callers, detail);
+  const { committedJobs } = master;
+  if (!committedJobs) return all;
+  const isReusable = (job?: FoundJob) => job?.callKey !== undefined && isEndState(job.state);
+  const reusable = callers.filter((_, i) => isReusable(all[i]));
+  if (reusable.length === 0) return all;
+  await Promise.all(reusable.map((caller) => committedJobs.drained(caller)));
+  return findAll(master, callers, detail);
 }
 
 /** Returns only what is durable. @throws SkeinError `stalled` if the archive cannot answer */
@@ -106,7 +122,8 @@ export async function findAll(
 }
 
 export function foundOf(job: Job): FoundJob {
-  return { number: job.number, id: job.id, state: jobStateOf(job), callKey: job.spec.callKey };
+  const { callKey, tenant } = job.spec;
+  return { number: job.number, id: job.id, state: jobStateOf(job), callKey, tenant };
 }
 
 /** @throws SkeinError `stalled` if the archive cannot answer */

@@ -100,6 +100,14 @@ describe.each(fates)("if the job %s", (_, meetFate) => {
     expect(JSON.stringify(items[0]?.problem?.detail)).not.toMatch(`secret|acme|${jobId}`);
   });
 
+  test("another tenant cannot reuse its id", async () => {
+    await meetFate(await create({ tenant: "acme" }));
+    await fail(await create({ task: "bill", id: "8", input: { org: "acme" } }));
+    const bill = { task: "bill", id: "8", input: { org: "globex" } };
+    const others = [{ tenant: "globex" }, bill].map((job) => ({ ...job, reuseId: true }));
+    expect(await outcomes(...others)).toEqual([otherTenant, otherTenant]);
+  });
+
   test("an event with another value is a conflict", async () => {
     const jobId = await create({});
     const send = async (body: object) => {

@@ -3,6 +3,7 @@
 
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
+import { areOfDifferentTenants } from "../../../core/tenancy/shared-names.ts";
 import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import { mapLimited } from "../../../lib/map-limited.ts";
 import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
@@ -53,6 +54,21 @@ export function isSameCall(a: Member, b: Member): boolean {
   const isSameInput = Buffer.compare(a.input.part.bytes, b.input.part.bytes) === 0;
   const isSameTenant = a.own?.tenant === b.own?.tenant && a.senderTenant === b.senderTenant;
   return isSameInput && isSameTenant && a.atWall === b.atWall && a.keepsFirst === b.keepsFirst;
+}
+
+/** Whether the member's job would have another tenant than this one. It must then not take over its id (I30). */
+export function isForeign(
+  { loop }: ApiContext["master"],
+  member: Member,
+  job: { readonly tenant?: string | undefined },
+): boolean {
+  if (job.tenant === undefined) return false;
+  const source = loop.peek(
+    ({ definitions }) => definitions.get(member.task)?.task.keysFrom?.tenant,
+  );
+  const tenant =
+    member.own?.tenant ?? (source ? tenantIn(source, jsonOf(member)) : member.senderTenant);
+  return areOfDifferentTenants({ tenant }, job);
 }
 
 /** A worker answers a task's repeated try from its own records, so it must be able to distinguish tenants too (I24). */

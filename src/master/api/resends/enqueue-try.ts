@@ -13,7 +13,7 @@ import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
-import { deletedJobs } from "./deleted-jobs.ts";
+import { deletedJobs } from "../../lineage/deleted-jobs.ts";
 import { isCreatedBy, markedId } from "./marked-ids.ts";
 import { isOfCall, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
 

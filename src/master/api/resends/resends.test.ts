@@ -244,6 +244,18 @@ describe("without room for keys", () => {
     expect(await request("DELETE", path)()).toMatchObject({ jobs: 1 });
   });
 
+  test("an erasure waits until its jobs are five minutes old", async () => {
+    await enqueue([{ ...a, tenant: "acme" }])();
+    fill(0.8);
+    const erase = async () =>
+      (await world.post("/v1/tenants:erase?wait=0", { tenant: "acme" })).json;
+    await expect.poll(erase).toMatchObject({ waitsFor: expect.stringContaining("5 minutes old") });
+    const later = world.clock.wall() + limits.receiptMs + 1_000;
+    vi.spyOn(world.clock, "wall").mockReturnValue(later);
+    const { json } = await world.post("/v1/tenants:erase", { tenant: "acme" });
+    expect([json["done"], await view("a")]).toMatchObject([true, { code: "not_found" }]);
+  });
+
   test.each(["skein:one:1", "mine"])(
     "events with keys such as %s cannot take all the room of new jobs",
     async (key) => {

@@ -17,7 +17,9 @@ import {
 import { isPacked } from "../../../core/packing/scanned.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
+import { notesOfErased } from "../../lineage/deleted-jobs.ts";
 import type { Member } from "../../lineage/lineage.ts";
 import { loadBelow, memberOfHead, possibleLinks } from "../../lineage/load.ts";
 import type { Archive, JobRow } from "../../storage/archive/archive.ts";
@@ -34,7 +36,10 @@ export async function erasureRound(master: Master, key: string): Promise<Obstacl
   const [erasure, term] = loop.peek((state) => [state.erasures.get(key), state.term] as const);
   if (erasure?.ended !== null) return undefined;
   const take: Take = async (step) => {
-    const bytes = 256 + ("jobs" in step ? 8 * step.jobs.length : 0);
+    const bytes =
+      256 +
+      ("jobs" in step ? 8 * step.jobs.length : 0) +
+      ("notes" in step ? 128 * step.notes.length : 0);
     return (await propose(master, { kind: "erase", of: key, term, step }, bytes)).changed;
   };
   const eraseRows = async (only?: "refused") => {
@@ -57,7 +62,9 @@ export async function erasureRound(master: Master, key: string): Promise<Obstacl
     if ((await newestOf(archive, erasure)) !== newest) return undefined;
     if (owed > 0) return owedRow;
   }
-  if ((await deleteAll(archive, erasure, take)) > 0) return undefined;
+  const deleted = await deleteAll(master, erasure, take);
+  if (deleted === "no room") return keysFull;
+  if (deleted > 0) return undefined;
   const [left] = (await archive.jobs({ terms: termsOf(erasure), order: "oldest", limit: 1 })).items;
   if (left) return readState(master, (state) => whyLeft(state, erasure, left));
   requireWholeArchive(archive, erasure);
@@ -68,6 +75,10 @@ export async function erasureRound(master: Master, key: string): Promise<Obstacl
 const owedRow: Obstacle = {
   text: "An undo has written a row to the outbox that has not become a job.",
   hint: 'Repair or delete that row, or erase again with `undos: "waive"` (--undos waive).',
+};
+
+const keysFull: Obstacle = {
+  text: `The memory for idempotency keys is too full to delete new jobs, so it waits until they are ${limits.receiptMs / 60_000} minutes old.`,
 };
 
 async function newestOf(archive: Archive, target: ErasureTarget): Promise<number | undefined> {
@@ -206,12 +217,21 @@ function waitFor(job: ScannedJob | JobRow): Obstacle {
  * A job is deleted after its descendants in other tenants, because the next leader could find those only through this
  * job.
  */
-async function deleteAll(archive: Archive, erasure: Erasure, take: Take): Promise<number> {
+async function deleteAll(
+  master: Master,
+  erasure: Erasure,
+  take: Take,
+): Promise<number | "no room"> {
+  const { archive } = master;
   let deleted = 0;
   for await (const rows of pagesOfTenant(archive, erasure)) {
     const jobs = [...(await descendantsOf(archive, rows)), ...rows.map(nameOf)];
-    while (jobs.length > 0)
-      deleted += await take({ kind: "delete", jobs: jobs.splice(0, deletedAtOnce) });
+    const notes = notesOfErased(master, rows);
+    if (!notes) return "no room";
+    while (jobs.length > 0) {
+      const slice = jobs.splice(0, deletedAtOnce);
+      deleted += await take({ kind: "delete", jobs: slice, notes: notes.splice(0) });
+    }
   }
   return deleted;
 }

@@ -16,7 +16,7 @@ function outbox(rows: WaitingRow[] = [{ ...caller, error: null }]) {
   const table = { schema: "skein", waiting };
   const committed = new CommittedJobs({ table, clock, nextRound, confirmLead });
   const find = () => committed.find(caller, async () => jobs[0]).catch((error: unknown) => error);
-  return { clock, rows, jobs, waiting, nextRound, confirmLead, find };
+  return { clock, rows, jobs, waiting, nextRound, confirmLead, committed, find };
 }
 
 test("a committed job is found after as many rounds as its row needs", async () => {
@@ -29,6 +29,14 @@ test("a job is found whose row was drained just before the query", async () => {
   const { jobs, waiting, find } = outbox();
   waiting.mockImplementationOnce(async () => (jobs.push("job"), []));
   expect(await find()).toBe("job");
+});
+
+test("an id is drained once its rows are gone, and a refused row does not count", async () => {
+  const { rows, nextRound, committed } = outbox();
+  nextRound.mockResolvedValueOnce();
+  nextRound.mockImplementationOnce(async () => void (rows[0] = { ...caller, error: "Full." }));
+  await committed.drained(caller);
+  expect(nextRound).toHaveBeenCalledTimes(2);
 });
 
 test("a row that is refused gives its reason", async () => {

@@ -44,7 +44,6 @@ export class CommittedJobs {
   async find<Job>(caller: CallerRef, find: () => Promise<Job | undefined>) {
     const { clock, table, confirmLead } = this.#ports;
     const end = clock.now() + waitMs;
-    const name = `Job ${JSON.stringify(caller.id)} of task ${caller.task}`;
     for (;;) {
       const row = await this.#rowOf(caller);
       // A standby or a deposed leader may lack the job of a row that is gone, and drains no row.
@@ -52,15 +51,39 @@ export class CommittedJobs {
       const found = await find();
       if (found || !row) return found;
       if (row.error !== null) {
-        throw new SkeinError("conflict", `${name} is committed, but was rejected: ${row.error}`, {
-          hint: `The leader retries its row every minute. If the row is wrong, update or delete it in ${table.schema}.outbox.`,
-        });
+        throw new SkeinError(
+          "conflict",
+          `${jobText(caller)} is committed, but was rejected: ${row.error}`,
+          {
+            hint: `The leader retries its row every minute. If the row is wrong, update or delete it in ${table.schema}.outbox.`,
+          },
+        );
       }
-      if (!(await this.#roundEndsBy(end)))
-        throw stalled(`${name} is committed, but still waits in the outbox.`);
+      await this.#awaitRound(caller, end);
       const drained = await find();
       if (drained) return drained;
     }
+  }
+
+  /** Waits until the caller's id has no row left that is about to become a job. @throws SkeinError `not_leading`, `stalled` */
+  async drained(caller: CallerRef): Promise<void> {
+    const end = this.#ports.clock.now() + waitMs;
+    while ((await this.#rowOf(caller))?.error === null) {
+      await this.#ports.confirmLead();
+      await this.#awaitRound(caller, end);
+    }
+  }
+
+  /** Waits for a round that begins after this call. It gives up in time, because a flood must not prevent its own cancel. */
+  async catchUp(): Promise<void> {
+    const end = this.#ports.clock.now() + waitMs;
+    // The first round may have read the table already.
+    if (await this.#roundEndsBy(end)) await this.#roundEndsBy(end);
+  }
+
+  async #awaitRound(caller: CallerRef, end: number): Promise<void> {
+    if (!(await this.#roundEndsBy(end)))
+      throw stalled(`${jobText(caller)} is committed, but still waits in the outbox.`);
   }
 
   async #rowOf(caller: CallerRef): Promise<WaitingRow | undefined> {
@@ -104,6 +127,10 @@ export class CommittedJobs {
 
 function nameOf({ task, id }: CallerRef): string {
   return `${task} ${id}`;
+}
+
+function jobText({ task, id }: CallerRef): string {
+  return `Job ${JSON.stringify(id)} of task ${task}`;
 }
 
 function stalled(message: string, cause?: unknown): SkeinError {

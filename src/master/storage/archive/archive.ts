@@ -409,6 +409,7 @@ export type CallerDetail = "row" | "outcome";
 
 export interface CallerJob extends Pick<JobRow, "number" | "id" | "state"> {
   readonly callKey?: string | undefined;
+  readonly tenant?: string | undefined;
   readonly row?: JobRow | undefined;
   readonly outcome?: TaskRecord["outcome"];
 }

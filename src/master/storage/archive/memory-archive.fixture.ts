@@ -327,7 +327,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       });
       if (!row) return null;
       const { number, state } = row;
-      const job = { number, id: row.id, state, callKey: decodeJob(row.json).spec.callKey };
+      const { callKey, tenant } = decodeJob(row.json).spec;
+      const job = { number, id: row.id, state, callKey, tenant };
       if (detail !== "outcome") return detail ? { ...job, row } : job;
       return { ...job, outcome: (await this.#outcomes.task(number, 0)).outcome };
     });

@@ -3,7 +3,7 @@
 //
 // Only the nearest earlier job is marked. Its own row supersedes those before it, and passes the mark on in turn.
 
-import { areNamesakes } from "../../../core/flows/unique.ts";
+import { areSameWork } from "../../../core/flows/unique.ts";
 import type { JobSettings } from "../../../core/state.ts";
 import type { JobRow } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";
@@ -25,10 +25,10 @@ export function supersededBy(deleted: readonly JobRow[], candidates: Candidates)
     const { spec } = decodeJob(json);
     if (spec.unique === undefined) continue;
     const later = seen.get(spec.unique) ?? [];
-    if (later.some((other) => areNamesakes(spec, other))) continue;
+    if (later.some((other) => areSameWork(spec, other))) continue;
     seen.set(spec.unique, [...later, spec]);
     for (const earlier of candidates(spec.unique, number)) {
-      if (!areNamesakes(spec, decodeJob(earlier.json).spec)) continue;
+      if (!areSameWork(spec, decodeJob(earlier.json).spec)) continue;
       // An unfinished job has outlasted its successor, so it is the latest again.
       if (earlier.state !== null) marks.push({ kind: "superseded", job: earlier.number, by: id });
       break;

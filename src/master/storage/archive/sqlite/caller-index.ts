@@ -8,7 +8,13 @@ import type { ArchiveConnection } from "./connection.ts";
 import { hashOfCallerId, inHashes, numberOfKey, type JobHashes } from "./job-hashes.ts";
 import { endStateAt } from "./wire.ts";
 
-type FoundRow = [number: number, id: string, state: number, callKey: string | null];
+type FoundRow = [
+  number: number,
+  id: string,
+  state: number,
+  callKey: string | null,
+  tenant: string | null,
+];
 
 const sliceMs = 5;
 const sliceRows = 2_000;
@@ -31,8 +37,7 @@ export class CallerIndex {
     for (const { task, id } of callers) {
       const asked = { $hash: hashOfCallerId(id), $task: task, $id: id };
       const row = this.#statements.find.get(asked) as FoundRow | undefined;
-      const state = row?.[2] ? endStateAt(row[2] - 1) : null;
-      found.push(row ? { number: row[0], id: row[1], state, callKey: row[3] ?? undefined } : null);
+      found.push(row ? jobOf(row) : null);
       if (performance.now() < until) continue;
       await this.#pause();
       until = performance.now() + sliceMs;
@@ -63,6 +68,11 @@ export class CallerIndex {
   }
 }
 
+function jobOf([number, id, state, callKey, tenant]: FoundRow): CallerJob {
+  const ended = state ? endStateAt(state - 1) : null;
+  return { number, id, state: ended, callKey: callKey ?? undefined, tenant: tenant ?? undefined };
+}
+
 function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string) => {
     const statement = db.prepare(sql);
@@ -73,7 +83,8 @@ function prepareAll({ db }: ArchiveConnection) {
   return {
     // Millions of jobs may have had one id. In the order of the index, the search ends at the newest.
     find: prepare(
-      `SELECT number, id, state, own ->> '$.callKey' FROM spans CROSS JOIN hashes ON ${inHashes("span", "$hash")} ` +
+      `SELECT number, id, state, own ->> '$.callKey', own ->> '$.tenant' ` +
+        `FROM spans CROSS JOIN hashes ON ${inHashes("span", "$hash")} ` +
         `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE own ->> '$.callerId' = $id ` +
         `AND own ->> '$.retriedBy' IS NULL AND own ->> '$.idReusedBy' IS NULL ` +
         `AND ${task} = $task ORDER BY span DESC, key DESC LIMIT 1`,

@@ -2,19 +2,19 @@
 // job's id shows its creator. So a deletion journals that id instead, under a hash of the caller's id.
 
 import { hash } from "node:crypto";
-import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
-import type { RequestKey } from "../../../core/jobs/request-key.ts";
-import type { ClientKeys, State } from "../../../core/state.ts";
-import type { Clock } from "../../../lib/clock.ts";
-import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
-import { fieldIs, type Term } from "../../../protocol/filter.ts";
-import { limits } from "../../../protocol/limits.ts";
-import type { EndState } from "../../../protocol/model.ts";
-import { propose } from "../../deciding/loop/propose.ts";
-import { pagesOf } from "../../lineage/load.ts";
-import type { JobHead } from "../../storage/archive/job-head.ts";
-import type { Master } from "../../wiring/parts.ts";
+import { areKeysCrowded, checkRoomForKey } from "../../core/jobs/key-room.ts";
+import type { RequestKey } from "../../core/jobs/request-key.ts";
+import type { ClientKeys, State } from "../../core/state.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { CallerRef } from "../../protocol/apps/caller-id.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { fieldIs, type Term } from "../../protocol/filter.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { EndState } from "../../protocol/model.ts";
+import { propose } from "../deciding/loop/propose.ts";
+import { pagesOf } from "./load.ts";
+import type { JobHead } from "../storage/archive/job-head.ts";
+import type { Master } from "../wiring/parts.ts";
 
 interface Parts {
   readonly master: Master;
@@ -58,13 +58,33 @@ export async function noteDeletion(
     for await (const heads of pagesOf(master.archive, { terms }))
       for (const head of heads) if (!hasOwnKey(head)) wanted.set(head.id, head.state);
   }
-  const noteOf = (id: string) =>
-    newNote(master, caller, { id, state: wanted.get(id) ?? "cancelled" });
+  const noteOf = (id: string) => {
+    const note = newNote(master, caller, { id, state: wanted.get(id) ?? "cancelled" });
+    if (note === "no room") throw noRoom();
+    return note;
+  };
   for (const id of wanted.keys()) {
     const key = defersOwn && id === job.id ? undefined : noteOf(id);
     if (key) await propose(master, { kind: "pinKey", key, job: 0 });
   }
   return defersOwn && wanted.has(job.id) ? noteOf(job.id) : undefined;
+}
+
+/**
+ * Returns the notes that must be stored with the removal of these jobs, or undefined while there is no room for them.
+ * An erasure needs no locks or searches, because it removes the earlier jobs with an id too, and admits no later one.
+ */
+export function notesOfErased(master: Master, jobs: readonly JobHead[]): RequestKey[] | undefined {
+  const since = oldestResendable({ master, clock: master.clock });
+  const notes: RequestKey[] = [];
+  for (const job of jobs) {
+    const { task, callerId, id, state } = job;
+    if (!callerId || job.createdWall < since || hasOwnKey(job) || job.retryOf !== null) continue;
+    const note = newNote(master, { task, id: callerId }, { id, state: state ?? "cancelled" });
+    if (note === "no room") return undefined;
+    if (note) notes.push(note);
+  }
+  return notes;
 }
 
 /** The enqueue of a job that was created before this time is no longer resent. */
@@ -78,13 +98,12 @@ function oldestResendable({ master, clock }: Parts): number {
 function newNote(master: Master, caller: CallerRef, { id, state: ended }: DeletedJob) {
   const client = clientOf(caller);
   const memory = master.memory.masters();
-  return master.loop.peek((state): RequestKey | undefined => {
+  return master.loop.peek((state): RequestKey | "no room" | undefined => {
     const noted = state.clients.get(client);
     if (notedIn(noted).some((job) => job.id === id)) return undefined;
     const n = (noted?.highest ?? 0) + 1;
     const key = { kind: "client", client, n, fingerprint: `${id} ${ended}` } as const;
-    if (checkRoomForKey({ state, memory }, key, deletionShare)) throw noRoom();
-    return key;
+    return checkRoomForKey({ state, memory }, key, deletionShare) ? "no room" : key;
   });
 }
 
