@@ -52,6 +52,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     memory: { isCongested: () => false, masters: () => [] },
     health: { progress: { noteProgress: ignore } },
     metrics: { enqueued: ignore, published: ignore, lookedUpIds: ignore },
+    clock: life.process.clock,
   };
   const poisoned = { check: ignore, note: ignore };
   // The journal is asked without a delay here. The seeds with readers run the real gate.
