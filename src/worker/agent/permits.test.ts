@@ -98,7 +98,7 @@ describe("a hosted worker's agent", () => {
     host.send(1, mail);
     host.send(2, { code: { kind: "command", argv: ["true"], env: {}, stdin: "none" } });
     host.send(3, { code: jobOf(3).code });
-    host.send(4, {}, { round: { secret: "", hosts: [], port: 1 } });
+    host.send(4, {}, { round: { secret: "", hosts: [], port: 1, workers: [] } });
     expect([host.jobs, host.returned]).toEqual([[], ["1/0#1", "2/0#1", "3/0#1", "4/0#1"]]);
   });
 
