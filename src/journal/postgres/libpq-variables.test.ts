@@ -11,6 +11,11 @@ test.for([
   ["db/shop", "PGSSLMODE", "true"],
   ["db/shop", "PGGSSENCMODE", "require"],
   ["db/shop", "PGSERVICE", "billing"],
+  ["db:5432/shop", "PGSERVICE", "billing"],
+  ["db/shop", "PGHOSTADDR", "127.0.0.2"],
+  ["db/shop", "PGREQUIRESSL", "1"],
+  ["db/shop", "PGSSLMINPROTOCOLVERSION", "TLSv1.3"],
+  ["/shop?host=/run/db", "PGREQUIREPEER", "operator"],
 ] as const)("%s is refused with the name %s, but not its value %s", ([rest, name, value]) => {
   const parse = () => parsePostgresUrl(`postgres://${rest}`, { [name]: value });
   expect(parse).toThrow(name);
@@ -22,6 +27,17 @@ test.for([
   ["db/shop", { PGPORT: "5432", PGSSLMODE: "verify-full", PGSSLROOTCERT: "system" }],
   ["db/shop?ssl=false", { PGSSLMODE: "verify_full", PGSSLROOTCERT: "/ca.pem" }],
   ["db/shop", { PGSSLMODE: "disable", PGAPPNAME: "shop", PGCONNECT_TIMEOUT: "5", PGPORT: "" }],
+  ["db/shop?sslmode=require", { PGHOST: "db", PGPORT: "5432", PGSSLMODE: "require" }],
+  ["127.0.0.1/shop", { PGHOSTADDR: "127.0.0.1" }],
+  ["db:5432/shop?sslmode=require", { PGSERVICE: "billing" }],
+  ["db/shop?sslmode=verify-full", { PGSSLROOTCERT: "system" }],
+  ["db/shop?ssl=true", { PGREQUIRESSL: "1" }],
+  ["db/shop?requiressl=1", { PGREQUIRESSL: "1" }],
+  ["db/shop", { PGREQUIRESSL: "1", PGSSLMODE: "require" }],
+  ["db/shop", { PGSSLMINPROTOCOLVERSION: "TLSv1.2" }],
+  ["db/shop", { PGREQUIREPEER: "operator" }],
+  ["db/shop?sslmode=disable", { PGSSLCRL: "/crl.pem", PGSSLMINPROTOCOLVERSION: "TLSv1.3" }],
+  ["/shop?host=/run/db", { PGSSLROOTCERT: "/ca.pem", PGREQUIRESSL: "1" }],
 ] as const)("%s accepts variables that are obeyed, overridden or harmless", ([rest, env]) => {
   expect(() => parsePostgresUrl(`postgres://${rest}`, env)).not.toThrow();
 });

@@ -79,7 +79,6 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   if (!parts) throw unusable(address, "the URL is malformed", form);
   const query = new Map(parts.query);
   checkNames({ address, query }, !/password=/i.test(url));
-  checkVariables(address, givenParameters({ address, query }, parts.port, env), env);
   const endpoints = endpointsOf({ address, query }, parts);
   const hosts = endpoints.map(
     ({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`,
@@ -91,7 +90,7 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   }
   const [user = "", ...password] = parts.login.split(":");
   const database = query.get("dbname") ?? (unescaped(parts.database) || undefined);
-  return {
+  const config: PostgresConfig = {
     address: `postgres://${hosts.join()}/${database ?? ""}`,
     endpoints,
     user: query.get("user") ?? (unescaped(user) || undefined),
@@ -105,6 +104,8 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
     authMethods: allowedMethods({ address, query }),
     ...protection({ address, query }, env),
   };
+  checkVariables(env, config, { address, given: givenParameters(query, parts) });
+  return config;
 }
 
 /** Describes what has changed apart from the credentials. Without a name, the database is the user's own. */
@@ -142,14 +143,12 @@ function checkNames({ address, query }: Given, mayQuote: boolean): void {
   }
 }
 
-/** The parameters that have a value, however it was spelled, or that have no use. */
-function givenParameters(given: Given, port: string, env: Environment): Set<string> {
-  const names = new Set(given.query.keys());
-  if (/\d/.test(port)) names.add("port");
-  if (!/^(true|1)?$/.test(given.query.get("ssl") ?? "")) names.add("sslmode");
-  const { mode, rootFile } = requestedMode(given, env);
-  if (mode === "disable" || rootFile || env["SKEIN_JOURNAL_CA"] || env["SKEIN_JOURNAL_CA_FILE"])
-    names.add("sslrootcert");
+/** The parameters that the URL sets, however it spells them. */
+function givenParameters(query: Given["query"], parts: Record<"port" | "database", string>) {
+  const names = new Set(query.keys());
+  if (/\d/.test(parts.port)) names.add("port");
+  if (parts.database !== "") names.add("dbname");
+  if (names.has("ssl") || names.has("requiressl")) names.add("sslmode");
   return names;
 }
 
