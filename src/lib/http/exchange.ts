@@ -8,6 +8,7 @@
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { setImmediate } from "node:timers";
+import { toError } from "../abort.ts";
 import { dialMs } from "../tls/opening.ts";
 import type { Connection, ConnectionUser } from "./connection.ts";
 import { declaredLength, encodeHead, isStream, wrongLength } from "./request.ts";
@@ -239,8 +240,3 @@ export function headOf({ statusCode, headers }: HttpResponse) {
 
 /** No error response of Skein is longer, and a router's error page need not be read completely. */
 export const errorCharsMax = 65_536;
-
-/** A signal's reason can be any value. */
-function toError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error("aborted", { cause: reason });
-}

@@ -8,7 +8,7 @@
 import { STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { asError } from "../../lib/as-error.ts";
-import { readOnAfterFailedWrites } from "../../lib/port/read-on.ts";
+import { readOnAfterFailedWrites } from "../../lib/http/connection.ts";
 import { splice } from "../../lib/port/splice.ts";
 import { dialLocal } from "../../lib/tls/opening.ts";
 import type { Grant } from "../../payloads/transfer/grants.ts";
