@@ -46,7 +46,7 @@ export async function locateCluster(request: ClusterRequest, env: Environment): 
   return { masters, token, dialer: dialerFor(token, dataDir) };
 }
 
-/** A command that is given its token does not need the code that reads files. */
+/** Only SKEIN_TOKEN_FILE needs the code that reads files, so a usual start does not load it. */
 async function variablesIn(env: Environment): Promise<Variables> {
   if (!env["SKEIN_TOKEN_FILE"]) return { variable: (name) => env[name] };
   return (await import("./secret-variable.ts")).variablesOf(env);
