@@ -98,6 +98,12 @@ export function taskKey(job: number, task: number): string {
   return `${job}/${task}`;
 }
 
+/** The ids of the buckets in which an attempt has a call, of its task or of a step. */
+export function bucketsHeldBy({ holds }: Ledger, job: number, task: number): string[] {
+  const own = holds.size > 0 ? holds.get(taskKey(job, task)) : undefined;
+  return own ? [...own.values()].flatMap(({ charges }) => charges.map(bucketId)) : [];
+}
+
 export function createLedger(): Ledger {
   return {
     limits: new Map(),

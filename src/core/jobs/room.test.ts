@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import type { LimitDeclaration } from "../../protocol/model/call-limits.ts";
 import { lines, masterWithRoom, plainSpec } from "../cluster.fixture.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { bytesOfState, bytesPerWaitingJob, growthBy, memoryUse, shareOf } from "../footprint.ts";
@@ -96,6 +97,11 @@ describe("a full queue", () => {
   const key = { concurrency: { key: "acme", limit: 1 } };
   const ordered = { concurrency: { key: "acme", limit: 1, hold: true } } as const;
   const gpu = needs({ gpu: 1_000 });
+  const limited = (limit: LimitDeclaration) => ({ uses: [{ limit }] });
+  const [db, api] = [
+    limited({ name: "db", concurrency: 1 }),
+    limited({ name: "api", rate: { count: 1, perMs: 60_000 } }),
+  ];
   const [mail, other] = [{ task: "mail" }, { task: "other", queue: "mail" }];
 
   /** Its queue `to` is full of one job. */
@@ -126,6 +132,18 @@ describe("a full queue", () => {
     expect(submit({ ...mail, queue: to })).toMatchObject({ code: "queue_full" });
     expect(enqueue({ ...mail, queue: to }).ok).toBe(true);
   });
+
+  test.each([
+    ["concurrency", db, { ok: true }],
+    ["rate", api, { code: "queue_full" }],
+  ])(
+    "makes a task wait for jobs that need its limit, unless it holds them up: %s",
+    (_, uses, answer) => {
+      const { cluster, enqueue, to } = full(uses, () => ({ ...other, ...uses }));
+      cluster.join("idle");
+      expect(enqueue({ ...mail, queue: to })).toMatchObject(answer);
+    },
+  );
 
   test("makes no child wait for jobs that need its parent's key", () => {
     const { cluster, sender, to } = full(key, () => ({ ...other, ...key }));

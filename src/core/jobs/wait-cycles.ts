@@ -6,7 +6,9 @@
 
 import type { JobPhase } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
-import { frontOf } from "../wait-queue.ts";
+import { firstLane } from "../call-limits/lanes.ts";
+import { bucketsHeldBy, splitBucketId } from "../call-limits/ledger.ts";
+import { firstOf, frontOf, peekFront } from "../wait-queue.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { laggingHook } from "../memory-limits.ts";
 import { jobsAbove } from "../settling/settled.ts";
@@ -15,7 +17,8 @@ import type { Turn } from "../turn.ts";
 import { jobsInPhase } from "./phases.ts";
 
 /** The unfinished jobs that have the same queue, or the same task. */
-export type Grouping = "queue" | "task";
+export type Grouping = (typeof groupings)[number];
+const groupings = ["queue", "task"] as const;
 
 /** A refused call is repeated about every 5 s. */
 const waitExpiryMs = 30_000;
@@ -44,6 +47,14 @@ export function beginWait(turn: Turn, sender: Job, spec: JobSettings, by: Groupi
   return true;
 }
 
+/** The first ready jobs of the backlogs that the job, or a similar one, has waited for. Undefined if none is known. */
+export function frontsAwaitedBy(state: State, { spec }: Job): Job[] | undefined {
+  const awaited = state.awaitedBacklogs.get(nameOf(spec, "task"));
+  if (!awaited) return undefined;
+  const isAwaited = (job: Job) => groupings.some((by) => awaited.has(nameOf(job.spec, by)));
+  return [...state.classes.values()].flatMap((own) => frontOf(own) ?? []).filter(isAwaited);
+}
+
 /** No other job has its first attempt until a lagging hook's jobs have run (C6). */
 export function isOfLaggingHook(turn: Turn, sender: Job): boolean {
   return sender.spec.hook !== undefined && laggingHook(turn) !== undefined;
@@ -66,7 +77,7 @@ function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
   return names;
 }
 
-/** The kinds of jobs that may come after this one, or need its key (F6) or an amount that it does not lend. */
+/** The kinds of jobs that may come after this one, or need its key (F6), its limits or an amount that it does not lend. */
 function* followersOf(state: State, job: Job): Generator<JobSettings> {
   const key = job.spec.concurrency?.key ?? "";
   // Wait queues of blocked jobs may be very long, so they are not searched. A stalled wait queue may depend on this job
@@ -81,11 +92,36 @@ function* followersOf(state: State, job: Job): Generator<JobSettings> {
     const front = frontOf(waitQueue);
     if (front) yield front.spec;
   }
+  yield* waitersForLimitsOf(state, job);
   const kept = job.amounts.filter(([name]) => !isLendable(name));
   if (kept.length === 0) return;
   for (const own of state.classes.values()) {
     const spec = frontOf(own)?.spec;
     if (spec && kept.some(([name]) => spec.needs.amounts[name])) yield spec;
+  }
+}
+
+/**
+ * A call counts toward a concurrency until it ends, whereas a rate recovers meanwhile. There is a lane for each tenant, so
+ * only the first in line are examined. Any other job gets there, unless the holder of its limit is let through before.
+ */
+function* waitersForLimitsOf(state: State, job: Job): Generator<JobSettings> {
+  const { ledger, waiters } = state;
+  if (waiters.waitQueues.size === 0) return;
+  // A task has a family once it sleeps, which is before it repeats its call.
+  const tasks = [0, ...(job.flow?.families.keys() ?? [])];
+  for (const id of new Set(tasks.flatMap((task) => bucketsHeldBy(ledger, job.number, task)))) {
+    const waitQueue = waiters.waitQueues.get(id);
+    const limit = ledger.limits.get(splitBucketId(id).limit)?.limit;
+    const lane = waitQueue && limit?.concurrency !== undefined && firstLane(waitQueue);
+    if (!lane) continue;
+    const fronts = [...state.classes.values()].filter(
+      (own) => own.size > 0 && waiters.jobs.get(firstOf(own))?.position?.waitQueue === waitQueue,
+    );
+    for (const jobs of [lane.members, ...fronts]) {
+      const front = peekFront(jobs);
+      if (front) yield front.spec;
+    }
   }
 }
 
