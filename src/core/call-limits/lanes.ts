@@ -216,6 +216,12 @@ export function firstLane({ positions }: LimitWaitQueue): Lane | undefined {
   return positions?.first?.lane;
 }
 
+/** The lanes that wait for a bucket, in no particular order. */
+export function lanesBehind({ waiters }: State, id: string): Lane[] {
+  const positions = waiters.waitQueues.get(id)?.positions?.items ?? [];
+  return positions.filter((one) => one.lane.position === one).map(({ lane }) => lane);
+}
+
 /** Call this when the first lane of a wait queue has had its turn. */
 export function noteTurn({ position, tenant }: Lane): void {
   if (!position) return;

@@ -19,6 +19,11 @@ export class Heap<T> {
     return this.#items[0];
   }
 
+  /** In no particular order. */
+  get items(): readonly T[] {
+    return this.#items;
+  }
+
   /** Restores the heap order after the first item's rank has dropped. */
   sinkFirst(): void {
     this.#sink(0);

@@ -103,6 +103,8 @@ export function inactivityText(stall: WorkStall): string {
   if (cause === "overtaken")
     return `work of a higher priority, such as ${name}, takes all the capacity`;
   if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
+  if (stall.pausedLimit)
+    return `limit ${stall.pausedLimit} is paused by ctx.retryAfter, and holds up ${name}`;
   if (cause === "pause")
     return `the ${job.spec.concurrency ? "key or queue" : "queue"} of ${name} is paused by ctx.retryAfter`;
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
@@ -137,6 +139,8 @@ function adviceFor(stall: WorkStall): string {
   const name = blamedName(stall);
   if (cause === "overtaken") return "Add capacity, or give the waiting work a queue of its own.";
   if (cause === "backoff") return `Fix what makes ${name} fail.`;
+  if (stall.pausedLimit)
+    return `Check the provider's quota. To end the pause early, run "skein limit resume ${stall.pausedLimit}".`;
   if (cause === "pause") return "Check the quota of the service that its task calls.";
   if (attempt?.worker.overdue?.get(job.number)?.includes(attempt.task))
     return `It ignores its abort. If it will never stop, restart its application, or run "skein task abandon ${name}".`;
@@ -155,6 +159,7 @@ function adviceFor(stall: WorkStall): string {
 
 const waitsFor: Partial<Record<WorkStall["waitQueue"], string>> = {
   key: " for a key",
+  limit: " for a limit",
   parent: " for a child",
   dependent: " for another job",
   attempt: " for another job",

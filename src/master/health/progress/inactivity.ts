@@ -108,6 +108,7 @@ export class InactivityTracker {
     const attempts = this.attempts(state).map((one) => {
       const inactivity = this.#measure(state, one, passedMs, collector);
       if (inactivity.hasProgressed) collector.note(one.job, one.worker.number);
+      collector.noteHolds(state, one.job.number, one.task);
       return { ...one, inactivity };
     });
     for (const [number, tasks] of this.#byJob) {

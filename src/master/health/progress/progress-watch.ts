@@ -5,6 +5,7 @@
 // Does not own: the wait queues (wait-queues.ts), what counts as progress (recent-progress.ts), or the thresholds
 // (stall-timers.ts).
 
+import { splitBucketId } from "../../../core/call-limits/ledger.ts";
 import { isEnded, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
 import { howEnded } from "../../../core/jobs/own-ends.ts";
@@ -69,6 +70,8 @@ export interface WorkStall {
   /** The first job that the attempt is waiting for. */
   readonly awaited: Job | undefined;
   readonly usualMs: number | null;
+  /** The name of the limit whose pause is the cause. */
+  readonly pausedLimit?: string | undefined;
   /** The blocking work has declared a timeout that is longer than the stall. */
   readonly isWithinTimeout?: boolean;
 }
@@ -214,6 +217,7 @@ export class ProgressWatch {
   }
 
   #note(state: State, effect: Effect): void {
+    if (state.ledger.holds.size > 0) this.#noteHolds(state, effect);
     if (effect.kind === "cancel") return this.#noteAborted(state.jobs.get(effect.job));
     if (effect.kind !== "outcomes" && effect.kind !== "steps" && effect.kind !== "attempt") return;
     const job = state.jobs.peek(effect.job);
@@ -236,6 +240,14 @@ export class ProgressWatch {
       // The task may have left its worker by the time its records were durable.
       if (this.#collector.has(job.number)) this.#collector.note(job, effect.worker);
     } else if (this.#suspects.size < suspectsMax) this.#suspects.add(job.number);
+  }
+
+  /** Most calls begin and end between two polls. */
+  #noteHolds(state: State, effect: Effect): void {
+    if (effect.kind === "steps") this.#collector.noteHolds(state, effect.job, effect.task);
+    if (effect.kind !== "start") return;
+    for (let task = effect.first; task < effect.first + effect.count; task++)
+      this.#collector.noteHolds(state, effect.job, task);
   }
 
   /** Only a running attempt counts, because a job that is asleep or awaits an event is often cancelled on purpose. */
@@ -310,12 +322,14 @@ export class ProgressWatch {
     }
     const { node, is } = verdict;
     const attempt = node.kind === "attempt" ? node.attempt : undefined;
-    const unstarted = pauseOf(state, node.job) ? "pause" : "unstarted";
+    const pausedLimit = node.kind === "limit" ? splitBucketId(node.bucket).limit : undefined;
+    const unstarted = (pausedLimit ?? pauseOf(state, node.job)) ? "pause" : "unstarted";
     const own = attempt ? "attempt" : is === "retrying" ? "backoff" : unstarted;
     return {
       ...about(node.job, attempt),
       level: blocked ? stall.level : "warn",
       cause: is === "cycle" ? "deadlock" : own,
+      pausedLimit,
       stalledMs: stall.ms,
       isWithinTimeout: stall.ms < stall.timeoutMs,
     };

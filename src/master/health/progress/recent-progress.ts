@@ -1,7 +1,8 @@
-// Collects the jobs and the groups (queues, keys, workers) that have made progress since the previous poll. Most
+// Collects the jobs and the groups (queues, keys, limits, workers) that have made progress since the previous poll. Most
 // attempts start and finish between two polls, so only their effects show that a wait queue is moving.
 
 import { isLendable } from "../../../core/accounting.ts";
+import { bucketsHeldBy } from "../../../core/call-limits/ledger.ts";
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state.ts";
@@ -15,10 +16,18 @@ export interface RecentProgress {
 
 export const noProgress: RecentProgress = { jobs: new Set(), groups: new Set() };
 
+type Held = readonly [job: number, bucket: string];
+
 export class ProgressCollector {
   #jobs = new Set<number>();
   /** Plain jobs share their settings, so their names are built once per poll. */
   #workers = new Map<JobSettings, Set<number>>();
+  /**
+   * The limits that each job has held since the previous poll, and in the interval before. A call has released them by
+   * the time its outcome is durable.
+   */
+  #held: Held[] = [];
+  #heldBefore: Held[] = [];
 
   has(job: number): boolean {
     return this.#jobs.has(job);
@@ -29,6 +38,10 @@ export class ProgressCollector {
     const workers = this.#workers.get(spec);
     if (workers) workers.add(worker);
     else this.#workers.set(spec, new Set([worker]));
+  }
+
+  noteHolds({ ledger }: State, job: number, task: number): void {
+    for (const bucket of bucketsHeldBy(ledger, job, task)) this.#held.push([job, bucket]);
   }
 
   take(state: State): RecentProgress {
@@ -44,6 +57,9 @@ export class ProgressCollector {
         if (above.spec.unique !== undefined) groups.add(uniqueGroup(uniqueKeyOf(above.spec)));
       }
     }
+    for (const [job, bucket] of [...this.#heldBefore, ...this.#held])
+      if (jobs.has(job)) groups.add(limitGroup(bucket));
+    [this.#heldBefore, this.#held] = [this.#held, []];
     [this.#jobs, this.#workers] = [new Set(), new Map()];
     return { jobs, groups };
   }
@@ -73,6 +89,11 @@ export function capacityKey({ number, hosted }: Worker, spec: JobSettings): stri
 /** The group whose progress resets a queue's timer while no attempt blocks that queue. */
 export function taskGroup({ queue, priority, task }: JobSettings): string {
   return `task ${queue} ${priority} ${task}`;
+}
+
+/** The attempts that have a call in this bucket of a limit. */
+export function limitGroup(bucket: string): string {
+  return `limit ${bucket}`;
 }
 
 /** Stands for all the jobs of a unique name, including those that have been replaced. */

@@ -275,7 +275,7 @@ function hasOwnProgress(timer: StallTimer, isRunning: boolean, { waits, recent }
   const { number, spec } = timer.head.node.job;
   const { kind } = timer.waitQueue;
   if (kind === "key") return groups.has(`key ${spec.concurrency?.key}`);
-  if (kind === "unique") return groups.has(timer.waitQueue.name);
+  if (kind === "unique" || kind === "limit") return groups.has(timer.waitQueue.name);
   if (kind === "queue") return !isRunning && groups.has(taskGroup(spec));
   return kind !== "attempt" && jobs.has(number);
 }

@@ -1,10 +1,12 @@
 // Finds the wait queues. A wait queue is all the work that waits for the same thing: the workers of one queue and
-// priority, a concurrency key, a unique name, a child, a dependency or a schedule's run. Only its head is examined, so
-// its length costs nothing.
+// priority, a concurrency key, a limit on calls, a unique name, a child, a dependency or a schedule's run. Only its head
+// is examined, so its length costs nothing.
 //
 // There can be millions of keys and dependencies, so their wait queues are found from the jobs that have made no
 // progress. A slow scan covers a job whose backoff began before its wait queue formed or this leader was elected.
 
+import { firstLane, lanesBehind } from "../../../core/call-limits/lanes.ts";
+import { bucketsHeldBy } from "../../../core/call-limits/ledger.ts";
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";
 import { namesakesOf, unfinishedNamesakesOf, uniqueKeyOf } from "../../../core/flows/unique.ts";
@@ -16,13 +18,21 @@ import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { capacityKey, uniqueGroup, type RecentProgress } from "./recent-progress.ts";
+import { capacityKey, limitGroup, uniqueGroup, type RecentProgress } from "./recent-progress.ts";
 import { firstFew, type Attempt } from "./inactivity.ts";
 import type { WaitsFor, WorkNode } from "./waits-for.ts";
 
 export interface WaitQueue {
   /** An attempt is a wait queue of its own, so that one that hangs with nothing behind it is found too. */
-  readonly kind: "queue" | "key" | "unique" | "parent" | "dependent" | "schedule" | "attempt";
+  readonly kind:
+    | "queue"
+    | "key"
+    | "limit"
+    | "unique"
+    | "parent"
+    | "dependent"
+    | "schedule"
+    | "attempt";
   readonly name: string;
   /** Returns undefined while nothing waits. A wait queue outlives a state, so it refers to jobs by number. */
   readonly head: (graph: WaitsFor) => Head | undefined;
@@ -41,13 +51,14 @@ const replacedMax = 1_000;
 export class WaitQueueFinder {
   readonly #ordered = new Scan<string | number>();
   readonly #paused = new Scan<string>();
+  readonly #limits = new Scan<string>();
   readonly #read = new Scan<string>();
   /** The unique names whose jobs were replaced after one had started, and have made no progress since. */
   readonly #replaced = new Map<string, JobSettings>();
 
   /** Whether every scan has reached its end. */
   get isIdle(): boolean {
-    return this.#ordered.isComplete && this.#paused.isComplete && this.#read.isComplete;
+    return [this.#ordered, this.#paused, this.#limits, this.#read].every((one) => one.isComplete);
   }
 
   /** A job's timers are discarded when the job is replaced, so its unique name needs a timer of its own. */
@@ -89,6 +100,9 @@ export class WaitQueueFinder {
     }
     for (const spec of this.#replaced.values()) yield uniqueWaitQueue(spec);
     for (const key of this.#paused.next(state.keyPauses)) yield* keyWaitQueues(state, key);
+    const held = inactive.flatMap(({ job, task }) => bucketsHeldBy(state.ledger, job.number, task));
+    for (const bucket of new Set([...held, ...this.#limits.next(state.waiters.waitQueues)]))
+      if (state.waiters.waitQueues.has(bucket)) yield limitWaitQueue(bucket);
     for (const [name, { outstanding, paused }] of state.schedules)
       if (paused === null && outstanding && outstanding.times > 1) yield scheduleWaitQueue(name);
   }
@@ -104,6 +118,7 @@ export function waitQueuesOf(state: State, node: WorkNode): WaitQueue[] {
 function ownWaitQueuesOf(state: State, node: WorkNode): WaitQueue[] {
   const { job } = node;
   if (node.kind === "attempt") return [attemptWaitQueue(node.attempt)];
+  if (node.kind === "limit") return [limitWaitQueue(node.bucket)];
   if (node.kind === "ready")
     return [isKeyFull(state, job) ? keyWaitQueue(job) : classWaitQueue(keyOfClass(job))];
   const held = waitingIn(job) > 0 ? waitQueueNameOf(state, job) : undefined;
@@ -165,6 +180,25 @@ function keyWaitQueue({ spec: { concurrency, queue, priority } }: Job): WaitQueu
     return { node: graph.ready(job), size: others + (job.tasks.counts[taskState.ready] ?? 0) };
   };
   return { kind: "key", name: `key ${queue} ${priority} ${key}`, head };
+}
+
+function limitWaitQueue(bucket: string): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
+    const { state } = graph;
+    const waitQueue = state.waiters.waitQueues.get(bucket);
+    const lane = waitQueue && firstLane(waitQueue);
+    const job = lane && frontOf(lane.members);
+    if (!job) return undefined;
+    return {
+      node: graph.limit(job, bucket),
+      // There is a lane for each tenant, so they are counted only for a report.
+      get size() {
+        const jobs = lanesBehind(state, bucket).reduce((sum, one) => sum + one.members.size, 0);
+        return jobs + Math.max(0, (job.tasks.counts[taskState.ready] ?? 0) - 1);
+      },
+    };
+  };
+  return { kind: "limit", name: limitGroup(bucket), head };
 }
 
 function orderedKeyWaitQueue(name: string | number): WaitQueue {

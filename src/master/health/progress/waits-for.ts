@@ -1,8 +1,12 @@
-// Describes the current state as a wait-for graph of attempts, jobs, the ready tasks of a job, and the groups of attempts
-// that exhaust a limit. Nodes are created on demand, so a poll visits only what its starting points wait for.
+// Describes the current state as a wait-for graph of attempts, jobs, the ready tasks of a job, its calls that wait for
+// a limit, and the groups of attempts that exhaust one.
+//
+// Nodes are created on demand, so a poll visits only what its starting points wait for.
 
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
+import type { Lane } from "../../../core/call-limits/lanes.ts";
+import { bucketsHeldBy } from "../../../core/call-limits/ledger.ts";
 import { classFor } from "../../../core/classes.ts";
 import { waitQueueOf } from "../../../core/batching/wait-queues.ts";
 import { fillingWaitQueueOf } from "../../../core/explain/batching.ts";
@@ -10,8 +14,9 @@ import { peekFirstReady, sinceOf } from "../../../core/columns.ts";
 import { failedBuildOf } from "../../../core/environments/failed-builds.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { awaitsInputs } from "../../../core/flows/children.ts";
-import { isAsleep } from "../../../core/flows/families.ts";
+import { awaitsRoom, isAsleep } from "../../../core/flows/families.ts";
 import { probationLeft } from "../../../core/hosted/suspects.ts";
+import { frontsAwaitedBy } from "../../../core/jobs/wait-cycles.ts";
 import { frontOf } from "../../../core/wait-queue.ts";
 import { parkedIn } from "../../../core/parking/parking.ts";
 import { barOf, couldEverRun } from "../../../core/placement/filters.ts";
@@ -25,13 +30,14 @@ import { awaitedUndoIn } from "../../../core/settling/successors.ts";
 import type { Amount, Job, State, Worker } from "../../../core/state.ts";
 import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { groupsOf, capacityKey, type RecentProgress } from "./recent-progress.ts";
+import { groupsOf, capacityKey, limitGroup, type RecentProgress } from "./recent-progress.ts";
 import { firstFew, type Attempt } from "./inactivity.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
 import { blockingLoss } from "../../../core/lost-commits/exposure.ts";
 
 export type WorkNode =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
+  | { readonly kind: "limit"; readonly job: Job; readonly bucket: string }
   | { readonly kind: "job" | "ready"; readonly job: Job };
 
 export type Node =
@@ -60,6 +66,8 @@ export class WaitsFor implements Graph<Node> {
   readonly #snapshot: WaitSnapshot;
   readonly #nodes = new Map<string, Node>();
   #byGroup: Map<string, Attempt[]> | undefined;
+  /** By the name of the task that waits for room. */
+  readonly #backlogs = new Map<string, Job[] | undefined>();
   visits = 0;
 
   constructor(snapshot: WaitSnapshot) {
@@ -75,7 +83,7 @@ export class WaitsFor implements Graph<Node> {
   }
 
   attemptsIn(group: string): readonly Attempt[] {
-    return (this.#byGroup ??= byGroup(this.#snapshot.attempts)).get(group) ?? [];
+    return (this.#byGroup ??= byGroup(this.#snapshot)).get(group) ?? [];
   }
 
   attempt(attempt: Attempt): WorkNode {
@@ -91,6 +99,10 @@ export class WaitsFor implements Graph<Node> {
     return this.#node(`ready ${job.number}`, () => ({ kind: "ready", job }));
   }
 
+  limit(job: Job, bucket: string): WorkNode {
+    return this.#node(`limit ${job.number} ${bucket}`, () => ({ kind: "limit", job, bucket }));
+  }
+
   readonly statusOf = (node: Node): NodeStatus<Node> => {
     if ((node.kind === "job" || node.kind === "ready") && this.visits++ >= visitsMax) return moving;
     switch (node.kind) {
@@ -100,6 +112,8 @@ export class WaitsFor implements Graph<Node> {
         return this.#ofJob(node.job);
       case "ready":
         return this.#ofReady(node.job);
+      case "limit":
+        return this.#ofLimit(node.bucket);
       case "group":
         return node.isMoving ? moving : { waitsFor: node.attempts.map((one) => this.attempt(one)) };
     }
@@ -118,11 +132,19 @@ export class WaitsFor implements Graph<Node> {
     if (inactivity?.hasProgressed || (job.gang && recent.jobs.has(job.number))) return moving;
     const awaited = this.#jobs(inactivity?.awaited ?? []);
     if (awaited.length > 0) return { waitsFor: awaited };
+    const backlog = awaitsRoom(job, task) ? this.#backlogAwaitedBy(job) : undefined;
+    if (backlog) return waitingFor(backlog, backlog.length === 0);
     // It may be polling its children, or waiting for the other members of its gang.
     const family = job.flow?.families.get(task)?.children.keys() ?? [];
     const children = this.#jobs(firstFew(family, (child) => state.jobs.peek(child)?.ended === ""));
     const members = job.gang ? this.#groups(`job ${job.number}`) : [];
     return { is: "stuck", waitsFor: [...children, ...members] };
+  }
+
+  #backlogAwaitedBy(job: Job): Node[] | undefined {
+    const { task } = job.spec;
+    if (!this.#backlogs.has(task)) this.#backlogs.set(task, frontsAwaitedBy(this.state, job));
+    return this.#backlogs.get(task)?.map((front) => this.ready(front));
   }
 
   #ofJob(job: Job): NodeStatus<Node> {
@@ -147,15 +169,17 @@ export class WaitsFor implements Graph<Node> {
     return waitingFor(waitsFor, isExcused);
   }
 
-  /** A wait for a child is due. A sleep and a wait for an event are not, and a parked task has its own report. */
+  /** A wait for a child or a limit is due. A sleep and a wait for an event are not, and a parked task has its own report. */
   #ofBackoff(job: Job): NodeStatus<Node> {
     const waits = firstFew(allSteps(job), (one) => one.isSuspended).flatMap((one) => one.waits);
     const children = waits.flatMap(({ child }) => child || []);
+    const lanes = waits.map(({ limit }) => limit && this.state.waiters.steps.get(limit.ticket));
+    const due = [...this.#jobs(children), ...lanes.flatMap((lane) => this.#limitOf(job, lane))];
     const isRetrying =
       (job.tasks.counts[taskState.backoff] ?? 0) > suspendedIn(job) + parkedIn(job);
     if (isRetrying || waits.some(({ type }) => type === "backoff"))
-      return { is: "retrying", waitsFor: this.#jobs(children) };
-    return waitingFor(this.#jobs(children), waits.length === 0 || children.length < waits.length);
+      return { is: "retrying", waitsFor: due };
+    return waitingFor(due, waits.length === 0 || due.length < waits.length);
   }
 
   #ofWaiting(job: Job): NodeStatus<Node> {
@@ -181,9 +205,6 @@ export class WaitsFor implements Graph<Node> {
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
     if (blockingLoss(state, job) ?? fillingWaitQueueOf(state, job)) return notDue;
-    // The first job of a batch waits for the limits of the entire batch.
-    const first = (job.spec.batch && waitQueueOf(state, job)?.shown) ?? job.number;
-    if (state.waiters.jobs.has(first)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };
     const key = concurrency ? [`key ${concurrency.key}`] : [];
     if (concurrency) {
@@ -194,6 +215,10 @@ export class WaitsFor implements Graph<Node> {
       if (holder) return { waitsFor: [this.job(holder)] };
       if (keyLimitRoom(state, job) === 0) return waitingFor(this.#groups(...key));
     }
+    // The first job of a batch waits for the limits of the entire batch.
+    const first = (job.spec.batch && waitQueueOf(state, job)?.shown) ?? job.number;
+    const lane = state.waiters.jobs.get(first);
+    if (lane) return waitingFor(this.#limitOf(job, lane), !lane.position);
     if (queueLimitRoom(queue) === 0) return waitingFor(this.#groups(`queue ${name}`));
     const gang = roomBesideGang(state, job) === 0 && state.jobs.get(state.gangs.reserving);
     if (gang) return { waitsFor: [this.ready(gang)] };
@@ -207,6 +232,21 @@ export class WaitsFor implements Graph<Node> {
     const isPaced = queue.pace !== null || Boolean(keyPaceOf(state, job));
     const sharing = this.#groups(`queue ${name}`, ...key);
     return waitingFor([...waitsFor, ...sharing], is === "notDue" || isPaced);
+  }
+
+  #limitOf(job: Job, lane: Lane | undefined): Node[] {
+    return lane?.position ? [this.limit(job, lane.position.waitQueue.id)] : [];
+  }
+
+  /** Its concurrency and its pause count like those of a key. A rate makes room by itself. */
+  #ofLimit(id: string): NodeStatus<Node> {
+    const { state, time } = this.#snapshot;
+    const bucket = state.ledger.buckets.get(id);
+    if (!bucket) return notDue;
+    const holders = this.#groups(limitGroup(id));
+    if (bucket.pausedUntil > time) return { is: "stuck", waitsFor: holders };
+    const { concurrency = Infinity } = state.ledger.limits.get(bucket.limit)?.limit ?? {};
+    return bucket.active >= concurrency && holders.length > 0 ? { waitsFor: holders } : notDue;
   }
 
   #checkWorkers(job: Job): NodeStatus<Node> {
@@ -296,12 +336,13 @@ function waitingFor(waitsFor: readonly Node[], isExcused = false): NodeStatus<No
   return waitsFor.length > 0 ? { waitsFor } : { is: "stuck" };
 }
 
-function byGroup(attempts: readonly Attempt[]): Map<string, Attempt[]> {
+function byGroup({ state, attempts }: WaitSnapshot): Map<string, Attempt[]> {
   const groups = new Map<string, Attempt[]>();
   for (const attempt of attempts) {
     const { job, task, worker, isQueued } = attempt;
     const names = groupsOf(job.spec, worker, { isQueued, isAsleep: isAsleep(job, task) });
     names.push(`job ${job.number}`, `attempt ${job.number}/${task}`);
+    names.push(...new Set(bucketsHeldBy(state.ledger, job.number, task).map(limitGroup)));
     if (isQueued) names.push(`queued ${capacityKey(worker, job.spec)}`);
     for (const name of names) {
       const group = groups.get(name);
