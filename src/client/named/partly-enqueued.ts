@@ -26,7 +26,7 @@ export function partlyEnqueued(total: number, { failed, answers }: PartialAnswer
     failed,
     final: known?.details.final,
     cause: error,
-    hint: `${known?.hint ?? ""} The other jobs were enqueued. details.failed lists the index, id and error of each affected job.`.trim(),
+    hint: `${known?.hint ?? ""} Any other jobs were enqueued. details.failed lists the index, id and error of each affected job.`.trim(),
   });
   return Object.defineProperty(partly, answersKey, { value: { failed, answers } });
 }

@@ -33,9 +33,10 @@ function changeIn(value: unknown, depth: number): Change | undefined {
     }
     return undefined;
   }
-  const [getter] = gettersOf(Reflect.getPrototypeOf(value)).filter((name) => !/^[_$]/.test(name));
-  if (getter)
-    return { what: "a getter, which is lost. Send a plain object.", path: stepTo(getter) };
+  const lost = gettersOf(Reflect.getPrototypeOf(value)).find(
+    (name) => !/^[_$]/.test(name) && !Object.hasOwn(value, name),
+  );
+  if (lost) return { what: "inherited, so it is lost. Send a plain object.", path: stepTo(lost) };
   for (const key of Object.keys(value)) {
     const part: unknown = Reflect.get(value, key);
     const change = part === undefined ? part : changeIn(part, depth + 1);
