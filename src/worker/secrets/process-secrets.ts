@@ -37,6 +37,12 @@ export function maskWith(env: Readonly<Record<string, string>>): SecretMask {
   return own.length === 0 ? mask : new SecretMask([...knownSecrets(), ...own]);
 }
 
+/** The mask without the secrets that occur in this text. */
+export function maskExcept(text: string): SecretMask {
+  const isAbsent = (secret: Secret) => new SecretMask([secret]).hide(text) === text;
+  return new SecretMask(knownSecrets().filter(isAbsent));
+}
+
 /** Returns the name of a variable whose secret is part of a value. */
 export function secretNameIn(json: string): string | undefined {
   if (json.length < secretCharsMin) return undefined;

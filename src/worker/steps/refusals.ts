@@ -174,7 +174,7 @@ export function changedInputs(name: string): SkeinError {
 
 export function changedParse(fields: readonly string[]): SkeinError {
   const message = `The schema has parsed ${listed(fields, namesShown)} differently than when the job began, and the earlier value cannot be restored.`;
-  const hint = `Compute a value that can vary in a step, or pass it in the input. If this job may continue with the new value, declare that in the task's definition with changes: { inputs: [${fields.map(quoted).join(", ")}] }.`;
+  const hint = `Compute a value that can vary in a step, and look up a client in run. If this job may continue with the new value, declare that in the task's definition with changes: { inputs: [${fields.map(quoted).join(", ")}] }.`;
   return refusal("replay_diverged", message, hint);
 }
 

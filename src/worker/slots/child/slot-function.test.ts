@@ -2,13 +2,14 @@
 // src/testing/inputs.test.ts has the kinds of values, and this file the deploys, the requests and the old records.
 
 import { randomUUID } from "node:crypto";
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { capture } from "../../../values/capture.ts";
 import { skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { readSecrets } from "../../secrets/process-secrets.ts";
+import { PartHashes } from "../../steps/input/part-hashes.ts";
 import { processScope } from "./process-scope.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
@@ -192,14 +193,57 @@ test("a part that cannot be restored parks the job and its undo before they are 
   expect(inputs).toHaveLength(1);
 });
 
-test("a default that is a secret of the environment is not recorded", async () => {
-  const secret = "invented-key-for-a-default";
-  readSecrets({ SHOP_API_KEY: secret });
-  const schema = keyed.extend({ apiKey: z.string().default(secret) });
-  const { next, inputs, records } = await begun(schema);
+const invented = () => `invented/${randomUUID()}`;
+const pem = (key: string) => `-----BEGIN KEY-----\n${key}\n${key.slice(-4)}\n-----END KEY-----`;
+class ShopClient {
+  readonly key: string;
+  constructor(key: string) {
+    this.key = key;
+  }
+}
+const withKey = (key: string) =>
+  new URL(`https://example.com/?${new URLSearchParams({ key }).toString()}`);
+
+test.each<[string, (key: string) => unknown, ((key: string) => string)?]>([
+  ["a default", (key) => key],
+  ["a header", (key) => ({ authorization: `Bearer ${key}` })],
+  ["a URL", withKey],
+  ["the text of a URL", (key) => withKey(key).href],
+  ["bytes", (key) => new TextEncoder().encode(key)],
+  ["a client", (key) => new ShopClient(key)],
+  ["a private key", (key) => key, pem],
+  ["an input with too many changes", (key) => [key, ...Array.from({ length: 9_000 }, () => 1)]],
+])("a secret in %s is not recorded, and can be rotated", async (_, make, format = String) => {
+  const [before, after] = [format(invented()), format(invented())];
+  const schema = priced(() => make(process.env["SHOP_API_KEY"] ?? ""));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("SHOP_API_KEY", before);
+  readSecrets();
+  const { next, inputs, records, warn } = await begun(schema);
+  vi.stubEnv("SHOP_API_KEY", after);
   expect(await next(schema)).toMatch(/^succeeded/);
-  expect(inputs[1]).toMatchObject({ apiKey: secret });
-  expect(JSON.stringify(records)).not.toContain(secret);
+  expect(await next(schema, asUndo)).toMatch(/^succeeded/);
+  const extras = inputs.map((input) => JSON.stringify(Object(input).extra));
+  expect(extras).toEqual([before, after, after].map((key) => JSON.stringify(make(key))));
+  expect(JSON.stringify(records)).not.toContain("invented");
+  expect(warn).not.toHaveBeenCalled();
+});
+
+test("a secret that the caller has sent is verified like other text", () => {
+  const [sent, added] = [invented(), invented()];
+  readSecrets({ SENT_KEY: sent, ADDED_KEY: added });
+  const hashes = new PartHashes({ sent });
+  const recorded = hashes.of([sent, added]);
+  expect(hashes.matches([sent, "***"], recorded)).toBe(true);
+  expect(hashes.matches(["***", added], recorded)).toBe(false);
+});
+
+test("a random value beside a secret still parks the job", async () => {
+  const key = invented();
+  readSecrets({ SHOP_API_KEY: key });
+  const schema = priced(() => `${key}:${randomUUID()}`);
+  const { next } = await begun(schema);
+  expect(await next(schema)).toContain("replay_diverged");
 });
 
 test("a default that a deploy adds is recorded with the next new step", async () => {

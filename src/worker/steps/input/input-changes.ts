@@ -6,10 +6,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { fromBase64, isBuffer, toBase64 } from "../../../values/binary.ts";
 import { typeOf } from "../../../values/inspect.ts";
-import { secretNameIn } from "../../secrets/process-secrets.ts";
 import { InputField, normalized } from "./input-field.ts";
 import { depthMax, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
-import { saltedHash, type ListKind } from "./input-parts.ts";
+import type { ListKind } from "./input-parts.ts";
+import { PartHashes } from "./part-hashes.ts";
 
 export type Path = readonly string[];
 
@@ -63,12 +63,14 @@ export function changesBetween(given: unknown, parsed: unknown) {
 class ChangeSearch {
   readonly found: FoundChange[] = [];
   readonly #root: InputField;
+  readonly #hashes: PartHashes;
   /** The position of a list's item is a number. */
   readonly #path: (string | number)[] = [];
   readonly #owners: unknown[] = [];
 
   constructor(given: unknown, parsed: unknown) {
     this.#root = new InputField([given, parsed]);
+    this.#hashes = new PartHashes(given);
   }
 
   compare(before: unknown, value: unknown): void {
@@ -118,7 +120,7 @@ class ChangeSearch {
   }
 
   #mayBeSecret(before: unknown, value: unknown): boolean {
-    if (typeof value === "string" && secretNameIn(JSON.stringify(value))) return true;
+    if (this.#hashes.hasSecret(value)) return true;
     const field = this.#path.reduce((outer, key) => outer.at(key), this.#root);
     return field.hasReplacedText(before, value);
   }
@@ -130,7 +132,7 @@ class ChangeSearch {
   }
 
   #addHash(value: unknown): void {
-    this.#add([this.#here(), null, "hash", saltedHash(value)]);
+    this.#add([this.#here(), null, "hash", this.#hashes.of(value)]);
   }
 
   #add(change: Change, origin: FoundChange["origin"] = "other"): void {

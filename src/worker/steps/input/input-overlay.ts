@@ -4,7 +4,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { orElse } from "../../../lib/untrusted.ts";
 import { HashedPart, InstanceFields, leafOf, type Change, type Path } from "./input-changes.ts";
-import { allPartsOf, hasHash, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
+import { allPartsOf, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
+import type { PartHashes } from "./part-hashes.ts";
 
 export class InputOverlay {
   /** The parts that differ from the record, and could not be restored. */
@@ -16,8 +17,10 @@ export class InputOverlay {
   /** A deploy has added a field or changed a type. */
   hasNewParts = false;
   readonly #isDeployed: boolean;
+  readonly #hashes: PartHashes;
 
-  constructor({ isDeployed }: { readonly isDeployed: boolean }) {
+  constructor(hashes: PartHashes, { isDeployed }: { readonly isDeployed: boolean }) {
+    this.#hashes = hashes;
     this.#isDeployed = isDeployed;
   }
 
@@ -25,7 +28,7 @@ export class InputOverlay {
   apply(given: unknown, recorded: unknown, fresh: unknown, path: Path = []): unknown {
     if (recorded === fresh) return fresh;
     if (recorded instanceof HashedPart)
-      return hasHash(fresh, recorded.hash) ? fresh : this.#differs(path, fresh);
+      return this.#hashes.matches(fresh, recorded.hash) ? fresh : this.#differs(path, fresh);
     const [was, kind] = [kindOf(recorded), kindOf(fresh)];
     const hasFields = was === "object" || recorded instanceof InstanceFields;
     if (hasFields && (kind === "object" || kind === "instance"))

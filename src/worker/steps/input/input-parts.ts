@@ -1,18 +1,13 @@
-// Classifies the parts of a parsed input, and hashes those that are not recorded.
+// Classifies the parts of a parsed input.
 
-import { hash, randomBytes } from "node:crypto";
 import { types } from "node:util";
-import { orElse } from "../../../lib/untrusted.ts";
-import { toBase64 } from "../../../values/binary.ts";
 import { binaryTypes } from "../../../protocol/data/values.ts";
-import { hasToJson, typeOf } from "../../../values/inspect.ts";
+import { typeOf } from "../../../values/inspect.ts";
 
 export type ListKind = "array" | "map" | "set";
 
 /** The walks are recursive, and must not overflow the stack (see `valueDepthMax`). Deeper parts are hashed. */
 export const depthMax = 200;
-/** An instance may lead to a connection, and from there to much of the process. */
-const instanceDepthMax = 6;
 
 /** Returns "object" for a plain one, a `ListKind`, "date", "bytes", "instance", "null", or the result of `typeof`. */
 export function kindOf(value: unknown): string {
@@ -62,36 +57,4 @@ export function allPartsOf(values: readonly unknown[]): unknown[] {
     for (const part of parts) all.add(part);
   }
   return [...all];
-}
-
-export function saltedHash(value: unknown, salt = randomBytes(9).toString("base64url")): string {
-  const content = orElse(() => JSON.stringify(contentOf(value, depthMax, new Set())), "unreadable");
-  return `${salt}.${hash("sha256", salt + content, "base64url").slice(0, 22)}`;
-}
-
-export function hasHash(value: unknown, recorded: string): boolean {
-  return saltedHash(value, recorded.split(".")[0]) === recorded;
-}
-
-/**
- * Returns the observable content of a value. A class's name may change in a build, and its getters may have side
- * effects, so neither is used. If a schema puts a random value into a private field that neither `toJSON` nor
- * `toString` shows, a replay therefore gets a different value undetected.
- */
-function contentOf(value: unknown, depth: number, seen: Set<unknown>): unknown {
-  const kind = kindOf(value);
-  if (kind === "date") return [kind, Number(value)];
-  if (kind === "bytes") return [kind, toBase64(Object(value))];
-  if (kind === "function") return kind;
-  if (typeof value !== "object" || value === null) return [kind, String(value)];
-  if (depth === 0 || seen.has(value)) return kind;
-  seen.add(value);
-  const left = kind === "instance" ? Math.min(depth - 1, instanceDepthMax) : depth - 1;
-  const inner = (part: unknown) => contentOf(part, left, seen);
-  if (kind === "instance" && hasToJson(value)) return inner(value.toJSON(""));
-  if (types.isMap(value) || types.isSet(value) || Array.isArray(value))
-    return [kind, Array.from<unknown, unknown>(value, inner)];
-  const text = kind === "instance" ? orElse(() => String(Object(value)), "") : "";
-  const names = Object.keys(value).toSorted();
-  return [text, names.map((name) => [name, inner(Reflect.get(value, name))])];
 }

@@ -3,7 +3,7 @@
 
 import { limits } from "../../../protocol/limits.ts";
 import { changesBetween, withChanges, type Change, type Path } from "./input-changes.ts";
-import { saltedHash } from "./input-parts.ts";
+import { PartHashes } from "./part-hashes.ts";
 import type { InputRecord } from "../step-port.ts";
 
 /** It leaves room for the rest of the request. */
@@ -35,7 +35,8 @@ export function prepareRecord(given: unknown, parsed: unknown) {
   const { found, isComplete } = changesBetween(given, parsed);
   const entries = found.map(({ change, origin }) => ({ origin, json: entryOf(change) }));
   const bytes = entries.reduce((sum, { json }) => sum + Buffer.byteLength(json) + 1, 0);
-  const hash = isComplete && bytes <= changesBytesMax ? undefined : saltedHash(parsed);
+  const hash =
+    isComplete && bytes <= changesBytesMax ? undefined : new PartHashes(given).of(parsed);
   const mayVary = !isComplete || entries.some(({ origin }) => origin !== "conversion");
   const write = (code: string): InputRecord => {
     // A default is the most likely to vary, and to be the key of an effect.

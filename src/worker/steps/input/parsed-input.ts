@@ -9,8 +9,8 @@ import { isListed } from "../changes.ts";
 import { isSameCode } from "../code-digest.ts";
 import type { Path } from "./input-changes.ts";
 import { InputOverlay, needsSchema, withLeaf } from "./input-overlay.ts";
-import { hasHash } from "./input-parts.ts";
 import { prepareRecord, readRecord, type RecordedInput } from "./input-record.ts";
+import { PartHashes } from "./part-hashes.ts";
 import { changedParse } from "../refusals.ts";
 import type { InputRecord } from "../step-port.ts";
 
@@ -88,12 +88,14 @@ export class ParsedInput {
   #overlay(record: RecordedInput, fresh: unknown): Restored {
     const source = this.#source;
     const isDeployed = this.#isDeployed(record);
-    const overlay = new InputOverlay({ isDeployed });
+    const given = source.given();
+    const hashes = new PartHashes(given);
+    const overlay = new InputOverlay(hashes, { isDeployed });
     const value = record.isComplete
-      ? overlay.apply(source.given(), record.rebuild(source.given())?.value, fresh)
+      ? overlay.apply(given, record.rebuild(source.given())?.value, fresh)
       : record.changes.reduce((root, change) => withLeaf(root, change), fresh);
     const { differing, retyped, overruled, hasNewParts } = overlay;
-    if (record.hash !== undefined && !hasHash(value, record.hash)) differing.push([]);
+    if (record.hash !== undefined && !hashes.matches(value, record.hash)) differing.push([]);
     const restored = this.#withDifferences(value, differing, retyped);
     if ("refusal" in restored) return restored;
     if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
