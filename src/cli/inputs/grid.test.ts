@@ -63,11 +63,14 @@ test.each([
   await expect(rowsOf(words, true, { items: [{ id: 1 }], size: 1 })).rejects.toThrow(message);
 });
 
-test.each(["[1,2,3]", "(a, b)", "{a,b}", "1 2 3"])("the list %s is refused", async (list) => {
-  const stderr = expect.stringContaining("only commas");
-  const ended = await run(`map --dry-run --grid 'n=${list}' -- x`);
-  expect(ended).toEqual({ code: 2, stdout: "", stderr });
-});
+test.each(["[1,2,3]", "(a, b)", "{a,b}", "1 2 3", "[1,2],[3,4]", "sgd,adam(1,2)"])(
+  "the list %s is refused",
+  async (list) => {
+    const stderr = expect.stringContaining("only commas");
+    const ended = await run(`map --dry-run --grid 'n=${list}' -- x`);
+    expect(ended).toEqual({ code: 2, stdout: "", stderr });
+  },
+);
 
 test("a value may have brackets if its commas are escaped", async () => {
   expect(await rowsOf(["n=(1\\,2),(3)"])).toEqual([{ n: "(1,2)" }, { n: "(3)" }]);

@@ -24,8 +24,8 @@ export interface Axis {
 type Cell = readonly [name: string, value: unknown];
 
 const example = "For example: --grid rate=0.1..0.5..0.1 --grid model=small,large";
-/** A list as other languages write it: `[1,2]` or `1 2`. */
-const foreignList = /^(?:[[({][^\])}\\]*,[^\])}]*[\])}]|-?[\d.]+(?:\s+-?[\d.]+)+)$/;
+const separator = /(?<!\\),/;
+const spacedNumbers = /^-?[\d.]+(?:\s+-?[\d.]+)+$/;
 
 /** A command gets values as they are written. A function gets numbers, if all values of the name are numbers. */
 export function parseGrid(words: readonly string[], isCommand: boolean): Axis[] {
@@ -39,13 +39,7 @@ function parseAxis(word: string, isCommand: boolean): Axis {
   const [, name, list] = /^([\p{L}_][\p{L}\p{N}_-]*)=(.+)$/su.exec(word) ?? [];
   if (name === undefined || list === undefined)
     throw usageError(`--grid expects NAME=VALUES, but got "${word}".`, example);
-  if (foreignList.test(list)) {
-    throw usageError(
-      `--grid ${name}: only commas separate values, and brackets would be part of them.`,
-      `Write a list as ${name}=1,2,3, and a comma in a value as \\,. Put a single value in the command.`,
-    );
-  }
-  const values = list.split(/(?<!\\),/).map((text) => text.trim().replaceAll("\\,", ","));
+  const values = list.split(separator).map((text) => text.trim().replaceAll("\\,", ","));
   const parts = values.map((text) => rangeOf(text, isCommand) ?? text);
   const isNumeric = !isCommand && parts.every((one) => typeof one !== "string" || isNumber(one));
   const ranges = parts.map((one) =>
@@ -73,17 +67,29 @@ interface GridUse {
   readonly say: (notice: string) => void;
 }
 
-/** Finds the values that a shell would have expanded. A program such as `find` may want the pattern itself. */
+/** Finds the values that a shell would read differently. A program such as `find` may want a pattern itself. */
 export async function checkGrid(axes: readonly Axis[], use: GridUse): Promise<void> {
   for (const { name, list } of axes) {
     const pattern = use.isCommand ? await matchingPattern(list, use) : undefined;
-    if (pattern === undefined) continue;
-    const message = `--grid ${name}: ${shellWord(pattern)} matches files, but a grid does not expand patterns.`;
-    const hint = `Use --input ${shellWord(pattern)} with {}, or list the files with commas.`;
-    if (use.isBash)
-      throw usageError(message, `${hint} To pass the pattern itself, put it in --rows.`);
-    use.say(`${message} ${hint}`);
+    if (pattern !== undefined) {
+      const message = `--grid ${name}: ${shellWord(pattern)} matches files, but a grid does not expand patterns.`;
+      const hint = `Use --input ${shellWord(pattern)} with {}, or list the files with commas.`;
+      if (use.isBash)
+        throw usageError(message, `${hint} To pass the pattern itself, put it in --rows.`);
+      use.say(`${message} ${hint}`);
+    }
+    const splitsBrackets = isBalanced(list) && !list.split(separator).every(isBalanced);
+    if (splitsBrackets || spacedNumbers.test(list)) {
+      throw usageError(
+        `--grid ${name}: only commas separate values, and brackets would be part of them.`,
+        `Write a list as ${name}=1,2,3, and a comma in a value as \\,. Put a single value in the command.`,
+      );
+    }
   }
+}
+
+function isBalanced(text: string): boolean {
+  return text.split(/[[({]/).length === text.split(/[\])}]/).length;
 }
 
 async function matchingPattern(

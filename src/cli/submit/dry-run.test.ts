@@ -74,8 +74,6 @@ test.each([
 
 test.each([
   ["a=LICEN* -- wc", /matches files/],
-  ["a=[1,2,3] -- wc", /only commas/],
-  ["'a=1 2 3' -- wc", /only commas/],
   ["a=none*,LICENSE,{1..3},{5..6} --bash wc", /^$/],
 ])(
   "--grid %s is accepted, with a notice if a shell would read it differently",
