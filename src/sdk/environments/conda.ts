@@ -70,6 +70,14 @@ export function condaLayer(given: readonly string[]): LayerPlan {
   return { name: "conda", files: [], prepare: [...run, ...specs], unpinned: unpinned(specs) };
 }
 
+/** Whether a spec or a URL names a version of Python. Otherwise conda may install any, as another package's dependency. */
+export function choosesPython({ prepare = [], files }: LayerPlan): boolean {
+  const sources = files.map((file) => "source" in file && file.source);
+  return [...prepare.slice(run.length), ...sources].some(
+    (text) => typeof text === "string" && /(?<![\w-])python[ =<>~-]+\d/.test(text),
+  );
+}
+
 function checkSpec(spec: string): string {
   const shown = JSON.stringify(spec);
   if (spec.startsWith("-")) {

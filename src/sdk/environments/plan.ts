@@ -10,7 +10,7 @@ import type { EnvironmentOptions } from "../../options/policy.ts";
 import { listed } from "../../text/format.ts";
 import { wrapLine } from "../../text/shell/strict-bash.ts";
 import { warnOnce } from "../warn-once.ts";
-import { condaLayer } from "./conda.ts";
+import { choosesPython, condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { pythonLayer } from "./python.ts";
 
@@ -29,9 +29,10 @@ export function planLayers(
     const hint = "Add --prepare COMMAND. To send a file to the task itself, use --in.";
     throw invalid("The environment has prepare inputs, but no prepare command.", hint);
   }
+  const base = conda.length === 0 ? [] : [condaLayer(conda)];
   const layers = [
-    ...(conda.length === 0 ? [] : [condaLayer(conda)]),
-    ...(python === undefined ? [] : [pythonLayer(python)]),
+    ...base,
+    ...(python === undefined ? [] : [pythonLayer(python, base.some(choosesPython))]),
     ...more,
     ...(prepare === undefined ? [] : [ownLayer(prepare, paths)]),
   ];

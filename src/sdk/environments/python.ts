@@ -10,13 +10,14 @@ import { neverSent, virtualEnvironment } from "./virtual-environment.ts";
 
 const install = `UV_PROJECT_ENVIRONMENT="$SKEIN_LAYER" uv "$@" --python "$SKEIN_LAYER/bin/python"`;
 
-export function pythonLayer(path: string): LayerPlan {
+/** With `isChosen`, the conda layer names the version of Python. */
+export function pythonLayer(path: string, isChosen = false): LayerPlan {
   const version = /^(?:python)?(\d+(?:\.\d+)*)$/.exec(path)?.[1];
   if (version !== undefined) {
     const hint = `To choose the Python version, use --conda python=${version}.`;
     throw invalid("python expects a requirements file or uv.lock, not a version.", hint);
   }
-  if (["uv.lock", "pyproject.toml"].includes(basename(path))) return uvProjectLayer(path);
+  if (["uv.lock", "pyproject.toml"].includes(basename(path))) return uvProjectLayer(path, isChosen);
   if (/\.(toml|py|whl|ya?ml)$|(poetry|pdm|Pipfile)\.lock$|Pipfile$/.test(path)) {
     const hint = "List the packages or wheels in requirements.txt, or run `uv lock`.";
     throw invalid(`${path} is neither a requirements file nor uv.lock.`, hint);
@@ -24,7 +25,8 @@ export function pythonLayer(path: string): LayerPlan {
   const found: PythonRequirements = { files: [], unpinned: [], names: new Map() };
   const args = ["sent", "pip", "install", "-r", addRequirements(found, path)];
   const isBelow = resolve(path).startsWith(join(process.cwd(), "/"));
-  const { script, files } = virtualEnvironment("sent", [dirname(path), ...(isBelow ? ["."] : [])]);
+  const dirs = [dirname(path), ...(isBelow ? ["."] : [])];
+  const { script, files } = virtualEnvironment("sent", dirs, isChosen);
   const prepare = ["sh", "-c", script + install, "python", ...args];
   return { name: "python", files: [...found.files, ...files], prepare, unpinned: found.unpinned };
 }

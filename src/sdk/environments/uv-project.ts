@@ -38,7 +38,7 @@ interface LockedPackage {
 }
 
 /** `given` is a uv.lock or a pyproject.toml. The pyproject.toml of a workspace member selects that member. */
-export function uvProjectLayer(given: string): LayerPlan {
+export function uvProjectLayer(given: string, isChosen: boolean): LayerPlan {
   const path = lockFor(given);
   const root = dirname(path);
   const lock = readText(path);
@@ -54,6 +54,7 @@ export function uvProjectLayer(given: string): LayerPlan {
   const environment = virtualEnvironment(
     folder,
     member ? [join(root, member.location), root] : [root],
+    isChosen,
   );
   const files: PlannedFile[] = [
     { name: `${folder}/uv.lock`, source: lock },

@@ -22,13 +22,17 @@ else uv venv -q --allow-existing "$SKEIN_LAYER"
 fi
 `;
 
+/** Any other request, such as the name of a virtualenv, may apply only to the submitter's machine. */
+const versionRequest = /^(?:c?python|pypy|graalpy)?[-@<>=~]*\d/;
+
 /**
  * The script takes `folder`, a path in the layer, as its first argument, and continues there. The first of `dirs`
- * that has a .python-version decides.
+ * that has a .python-version decides, unless the user has chosen a Python with conda.
  */
 export function virtualEnvironment(
   folder: string,
   dirs: readonly string[],
+  isChosen: boolean,
 ): { script: string; files: PlannedFile[] } {
   const file = dirs.map((dir) => join(dir, ".python-version")).find(existsSync);
   if (file === undefined) return { script: enter + create, files: [] };
@@ -36,27 +40,25 @@ export function virtualEnvironment(
   const [, request] = /^\s*([^\s#]+)/m.exec(source) ?? [];
   if (request === undefined) return { script: enter + create, files: [] };
   const files = [{ name: `${folder}/.python-version`, source }];
-  return { script: enter + createPinned(request), files };
+  const isBinding = !isChosen && versionRequest.test(request);
+  return { script: enter + select(request, isBinding) + create, files };
 }
 
 /**
  * pyenv pins a patch release, but few workers have that exact release, and any other patch release selects the same
- * packages. A missing version is only a warning, because the file may apply only to the submitter's machine, for example
- * if it names a virtualenv.
+ * packages. uv would obey a file that is not met, so one that is not binding is removed.
  */
-function createPinned(request: string): string {
+function select(request: string, isBinding: boolean): string {
   const minor = /^\d+\.\d+(?=\.\d+$)/.exec(request)?.[0] ?? request;
-  return `pin=${shellWord(request)} minor=${shellWord(minor)} met=
+  const refuse = `echo "skein: .python-version asks for Python $pin, which is not installed. Install it on the worker, or add --conda python=VERSION." >&2; exit 1`;
+  return `pin=${shellWord(request)} minor=${shellWord(minor)}
 has() { uv python find "$1" > /dev/null 2>&1; }
-if [ -n "$CONDA_PREFIX" ] && [ -x "$CONDA_PREFIX/bin/python" ]; then :
-elif has "$pin"; then met=1
+unmet() { ${isBinding ? refuse : "rm .python-version"}; }
+if [ -n "$CONDA_PREFIX" ] && [ -x "$CONDA_PREFIX/bin/python" ]
+then case "$("$CONDA_PREFIX/bin/python" -V)." in "Python $minor."*) ;; *) unmet ;; esac
+elif has "$pin"; then :
 elif has "$minor"; then echo "$minor" > .python-version
-else rm .python-version
+else unmet
 fi
-${create}found=$("$SKEIN_LAYER/bin/python" -V)
-case "$met$found." in
-  1* | "Python $pin."*) ;;
-  *) echo "skein: .python-version asks for Python $pin, but this environment has $found. Install it on the worker, or set --conda python=VERSION." >&2 ;;
-esac
 `;
 }

@@ -10,6 +10,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { folderWith } from "../../../src/files/folder.fixture.ts";
+import { planLayers } from "../../../src/sdk/environments/plan.ts";
 import { pythonLayer } from "../../../src/sdk/environments/python.ts";
 import { findConda } from "../../tools/find-conda.ts";
 
@@ -56,8 +57,13 @@ async function lockedProject(files: Record<string, string>) {
   await run(["uv", "lock"], "app", "laptop");
   let builds = 0;
   /** Builds the layer, and runs the code in app/. */
-  const printed = async (given: string, code: string) => {
-    const { files: planned, prepare = [] } = pythonLayer(at(given));
+  const printed = async (
+    given: string,
+    code: string,
+    { conda = [] as string | string[], variables = {} } = {},
+  ) => {
+    const { files: planned = [], prepare = [] } =
+      planLayers({ conda, python: at(given) }).at(-1) ?? {};
     const layer = `layer-${++builds}`;
     for (const file of planned) {
       const [path, source] = [at(`${layer}/${file.name}`), "source" in file && file.source];
@@ -66,7 +72,7 @@ async function lockedProject(files: Record<string, string>) {
       else cpSync((source as { path: string }).path, path, { recursive: true });
     }
     const own = { SKEIN_LAYER: at(layer), SKEIN_DOWNLOADS: at(`${layer}-downloads`) };
-    const { stderr } = await run(prepare, layer, "worker", own);
+    const { stderr } = await run(prepare, layer, "worker", { ...own, ...variables });
     const { stdout } = await run([at(`${layer}/bin/python`), "-c", code], "app", "worker");
     return { stdout, stderr };
   };
@@ -113,27 +119,27 @@ describe.skipIf(whySkipped)(`a uv project${whySkipped}`, () => {
       expect(pythonLayer(at(`app/packages/fit/${given}`)).prepare).toEqual(named.prepare);
   });
 
-  test("warns if the worker lacks the Python that it pins, and uses another", async () => {
+  test("fails to build without the minor version of Python that it pins", async () => {
     const { at, printed } = await lockedProject({
       "app/pyproject.toml": manifest("app", ""),
       "app/requirements.txt": "",
     });
     const version = "import sys; print('%d.%d' % sys.version_info[:2], end='')";
     const { stdout: own } = await printed("app/uv.lock", version);
-    writeFileSync(at("app/.python-version"), `# pyenv\r\n${own}.99\r\n`);
-    expect(await printed("app/uv.lock", version)).toEqual({
-      stdout: own,
-      stderr: expect.stringContaining(`asks for Python ${own}.99, but`),
-    });
-    for (const [pin, given] of [
-      ["3.99", "app/uv.lock"],
-      ["my-virtualenv", "app/requirements.txt"],
-    ] as const) {
+    const pinned = (pin: string, given = "app/uv.lock", options = {}) => {
       writeFileSync(at("app/.python-version"), pin);
-      const stderr = expect.stringContaining(`asks for Python ${pin}, but`);
-      expect(await printed(given, version)).toEqual({ stdout: own, stderr });
-    }
-    writeFileSync(at("app/.python-version"), own);
-    expect((await printed("app/uv.lock", version)).stderr).not.toContain("asks for");
+      return printed(given, version, options);
+    };
+    for (const pin of [own, `# pyenv\r\n${own}.99\r\n`, "my-virtualenv"])
+      expect((await pinned(pin)).stdout).toBe(own);
+    for (const given of ["app/uv.lock", "app/requirements.txt"])
+      await expect(pinned("3.99", given)).rejects.toThrow("asks for Python 3.99");
+
+    // The first layer has a Python, like one of conda.
+    const variables = { CONDA_PREFIX: at("layer-1") };
+    const withConda = (pin: string, conda: string) => pinned(pin, undefined, { conda, variables });
+    await expect(withConda("3.99", "numpy")).rejects.toThrow("asks for Python 3.99");
+    expect((await withConda(own, "numpy")).stdout).toBe(own);
+    expect((await withConda("3.99", `python=${own}`)).stdout).toBe(own);
   });
 });

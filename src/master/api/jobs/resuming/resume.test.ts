@@ -6,7 +6,12 @@ import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
 import { fileTag } from "../../../../protocol/data/values.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { commandsLabel, computeLabel, endReasons } from "../../../../protocol/model.ts";
+import {
+  commandsLabel,
+  computeLabel,
+  endReasons,
+  prepareLabel,
+} from "../../../../protocol/model.ts";
 import { wrapLine } from "../../../../text/shell/strict-bash.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 
@@ -152,6 +157,28 @@ test("on a shared disk, another PATH resumes a job, but another conda environmen
   expect(await work(await resume(["b", "a"], newShell))).toEqual(["b"]);
   const other = here({ PATH: "/bin", CONDA_PREFIX: "/envs/other" });
   expect(await work(await resume(["a", "b"], other))).toEqual(["a", "b"]);
+});
+
+test("an environment is the same if only Skein's scripts for it differ", async () => {
+  const labels = {
+    [commandsLabel.name]: commandsLabel.value,
+    [prepareLabel.name]: prepareLabel.value,
+  };
+  worker = await world.register("w2", { cpu: 64_000 }, undefined, labels);
+  const spec = (script: string, argument: string, own: readonly string[], revision = "1") => {
+    const conda = { name: "conda", files: [], prepare: ["sh", "-c", script, "conda", argument] };
+    return {
+      environment: { layers: [conda, { name: "prepare", files: [], prepare: own }], revision },
+    };
+  };
+  await run(["a", "b"], ["b"], spec("old", "jq", ["sh", "-ec", "make"]));
+  expect(await work(await resume(["a", "b"], spec("new", "jq", wrapLine("make"))))).toEqual(["b"]);
+  for (const other of [
+    spec("new", "yq", wrapLine("make")),
+    spec("new", "jq", wrapLine("make all")),
+    spec("new", "jq", wrapLine("make"), "2"),
+  ])
+    expect(await work(await resume(["a", "b"], other))).toEqual(["a", "b"]);
 });
 
 test("a line and its paths from 0.11.0 are resumed, although their spelling differs", async () => {

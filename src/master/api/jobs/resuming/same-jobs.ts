@@ -5,7 +5,7 @@ import { savedVariablesName } from "../../../../protocol/compute/saved-variables
 import { isSentLayout } from "../../../../values/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
-import { environmentHash, type JobSpec, type JobState } from "../../../../protocol/model.ts";
+import type { JobSpec, JobState } from "../../../../protocol/model.ts";
 import { withoutChecks } from "../../../../text/shell/wrapped-command.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
@@ -49,9 +49,22 @@ function commandOf(spec: MapSpec, ignored: readonly string[]): string | undefine
     .filter(([name]) => !ignored.includes(name) || cwd === undefined)
     .sort(([a], [b]) => (a < b ? -1 : 1));
   const names = sentContents(spec).map(([name]) => name);
-  const environment = environmentHash(spec);
+  const environment = environmentOf(spec);
   const command = withoutChecks(argv);
   return JSON.stringify([command, fill, cwd, stdin, pieces, variables, names, environment]);
+}
+
+/**
+ * What the user has asked for. A layer's hash also covers Skein's own scripts, which differ between releases, and an upgrade
+ * must not make a map forget its successes.
+ */
+function environmentOf({ environment }: MapSpec) {
+  const layers = environment?.layers.map(({ name, files, prepare = [] }) => [
+    files.map((file) => [file.name, file.hash, file.encoding, !!file.executable]),
+    // The others are `sh -c SCRIPT NAME ARGUMENT…`.
+    name === "prepare" ? withoutChecks(prepare)[2] : prepare.slice(3),
+  ]);
+  return [layers, environment?.revision];
 }
 
 /** The name and the hash of each file of --in and --dir. */
