@@ -7,6 +7,7 @@ import { defaultRetention } from "./logs/log-retention.ts";
 
 test.each([
   ["is removed", "logs/old", false],
+  ["stays if it has crashed during a command", "slots/1-0123456789abcdef/a1/out/a.gz", true],
   ["stays if it keeps the files of a command", "kept/job-0-1/out/a.gz", true],
 ])("the unused folder of another worker %s", async (_, name, stays) => {
   const at = await folderWith({ [`w1/${name}`]: "" });
@@ -17,5 +18,5 @@ test.each([
     retentionClock: { wall: () => Date.now() + 2 * defaultRetention.keepMs },
     start: undefined,
   });
-  expect(existsSync(at(`w1/${name}`))).toBe(stays);
+  expect(existsSync(at(`w1/${name.replace("slots", "kept")}`))).toBe(stays);
 });

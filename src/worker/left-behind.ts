@@ -75,7 +75,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   try {
     reports = (await loadSpool(spool, log)).reports.length;
     if (reports === 0) await rm(spool, { force: true });
-    if (reports === 0 && isOld) await remove(dir, lock);
+    if (reports === 0 && isOld) await remove(dir, lock, log);
   } finally {
     lock.release();
   }
@@ -87,7 +87,10 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
 }
 
 /** Renames the folder first. A worker that starts there meanwhile finds its lock gone and recreates it. */
-async function remove(dir: string, lock: FileLock): Promise<void> {
+async function remove(dir: string, lock: FileLock, log: Log): Promise<void> {
+  // If that worker has crashed, the files of its commands are still in its slots.
+  const { killLeftovers } = await import("./slots/parent/slot-folder.ts");
+  killLeftovers(dir, log);
   for (const name of ["set-aside", "kept"]) if (await isThere(join(dir, name))) return;
   const { listBlobFiles } = await import("../payloads/blobs/blob-files.ts");
   if ((await listBlobFiles(join(dir, "blobs"))).length > 0) return;

@@ -52,10 +52,7 @@ beforeEach(async () => {
     worker,
     incarnation,
     phase: "active",
-    early: [],
-    openedAt: 0,
-    heardAt: 0,
-  };
+  } as WorkerSession; // The checks read no other fields.
 });
 afterEach(() => world[Symbol.asyncDispose]());
 

@@ -19,6 +19,7 @@ import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts"
 import type { ReplicaWork } from "./busy-replicas.ts";
 import type { OrderSecrets } from "./orders.ts";
 import type { SessionRest } from "./rest.ts";
+import type { RetiredJobs } from "./retired-jobs.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
 export interface WorkerConnection {
@@ -99,6 +100,7 @@ export interface WorkerSession {
   /** It is in the future while the worker is resting and no frame is expected from it. */
   heardAt: number;
   readonly rest: SessionRest;
+  readonly retired: RetiredJobs;
   /** The last report that was not allowed to wait for another batch. */
   urgentReport?: number;
 }

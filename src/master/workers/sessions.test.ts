@@ -1,15 +1,23 @@
 import { expect, test, vi } from "vitest";
-import { protocolVersion, type WorkerMessage } from "../../protocol/messages.ts";
+import { positionOf } from "../../core/masters/elections.ts";
+import {
+  protocolVersion,
+  type SentMessage,
+  type WorkerMessage,
+  type WorkerRegister,
+} from "../../protocol/messages.ts";
 import { prepareLabel } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { ApiWorld, workerInfo } from "../api/api-world.fixture.ts";
 import { hashLayers } from "../api/jobs/environment.ts";
 
 /** Sends the registration of worker w1, and does not wait for it. */
-function register({ master: { sessions, loop } }: ApiWorld) {
+function register({ master: { sessions, loop } }: ApiWorld, held: WorkerRegister["held"] = []) {
   const labels = { [prepareLabel.name]: prepareLabel.value };
   const info = { ...workerInfo("w1", { cpu: 1_000 }), labels };
-  const connection = { remote: "127.0.0.1:1", send() {}, close() {} };
+  const sent: SentMessage[] = [];
+  const send = (messages: readonly SentMessage[]) => void sent.push(...messages);
+  const connection = { remote: "127.0.0.1:1", send, close() {} };
   const say = (message: WorkerMessage) => sessions.received(connection, message);
   sessions.opened(connection);
   say({
@@ -24,14 +32,14 @@ function register({ master: { sessions, loop } }: ApiWorld) {
   say({
     kind: "register",
     term,
-    position: null,
+    position: loop.peek(positionOf) ?? null,
     info,
-    held: [],
+    held,
     started: [],
     recorded: 0,
     reports: [],
   });
-  return { connection, say };
+  return { connection, say, sent };
 }
 
 /** Registers worker w1, and returns a function that speaks for it. */
@@ -49,6 +57,25 @@ test("a worker that leaves before its registration is durable is gone, not lost"
   say({ kind: "goodbye", reason: "its application stopped it" });
   sessions.closed(connection, "the connection was closed");
   await expect.poll(() => loop.peek(({ workers }) => workers.get(1)?.state)).toBe("gone");
+});
+
+test("an acknowledgement names the jobs that could not take a report's files", async () => {
+  await using world = await ApiWorld.open();
+  await world.submit([1]);
+  const held = [1, 8].map((job) => ({ job, first: 0, count: 1, attempt: 1 }));
+  const { say, sent } = register(world, held);
+  const retired = (wanted: string) =>
+    sent.filter(({ kind }) => kind === wanted).map((one) => "retired" in one && one.retired);
+  await expect.poll(() => retired("verdict")).toEqual([[8]]);
+  const end = { task: 0, attempt: 9, code: 0, micros: 1, logBytes: 0, value: Buffer.from("1") };
+  const block = (job: number) => ({
+    job,
+    bytes: encodeOutcomes([end]),
+    payloads: ["a".repeat(64)],
+  });
+  say({ kind: "report", n: 1, blocks: [block(1), block(9)], returned: [] });
+  say({ kind: "report", n: 2, blocks: [], returned: [] });
+  await expect.poll(() => retired("recorded")).toEqual([[9], false]);
 });
 
 test("the facts of a report count toward the size of its batch", async () => {

@@ -37,6 +37,7 @@ import { takeOverdue } from "./overdue-attempts.ts";
 import { Reach } from "./reach.ts";
 import { Recalls } from "./recalls.ts";
 import { restPeriodMs, SessionRest } from "./rest.ts";
+import { RetiredJobs } from "./retired-jobs.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { WorkersAhead } from "./workers-ahead.ts";
@@ -231,11 +232,7 @@ export class WorkerSessions {
         this.#flush(state, starts);
         this.sendTo(effect.worker, lendMessage(state, effect));
       } else if (effect.kind === "drain") this.#drain(state, effect.worker);
-      else if (effect.kind === "recorded") {
-        const { worker, n } = effect;
-        const waitMs = recordedDelayMs(this.#bound.get(worker), n);
-        this.sendTo(worker, { kind: "recorded", term: this.#term, n, index: state.index }, waitMs);
-      }
+      else if (effect.kind === "recorded") this.#acknowledge(state, effect.worker, effect.n);
     }
     this.#hints.follow(effects);
     const ordered = [...starts.keys()];
@@ -304,6 +301,7 @@ export class WorkerSessions {
       openedAt: clock.now(),
       heardAt: clock.now(),
       rest,
+      retired: new RetiredJobs(),
     };
     this.#sessions.set(connection, session);
   }
@@ -510,7 +508,10 @@ export class WorkerSessions {
     const select = (state: State): SentMessage[] | undefined => {
       const found = state.workers.get(worker);
       if (found?.info.incarnation !== incarnation) return undefined;
-      return verdictMessages(state, found, message.held, this.#ports);
+      const retired = session.retired.acknowledge(state, found.reports, message.held);
+      return verdictMessages(state, found, message.held, this.#ports).map((one) =>
+        one.kind === "verdict" ? { ...one, ...retired } : one,
+      );
     };
     loop.read(select, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
@@ -527,7 +528,19 @@ export class WorkerSessions {
     });
   }
 
+  #acknowledge(state: State, worker: number, n: number): void {
+    const session = this.#bound.get(worker);
+    if (session?.phase !== "active") return; // the verdict will acknowledge it
+    const recorded = { kind: "recorded", term: this.#term, n, index: state.index } as const;
+    const retired = session.retired.acknowledge(state, n);
+    session.rest.send(
+      [retired ? { ...recorded, ...retired } : recorded],
+      recordedDelayMs(session, n),
+    );
+  }
+
   #report(session: WorkerSession, report: WorkerReport): void {
+    session.retired.reported(report);
     const { request, bytes } = reportRequest(session, report, this.conditions.building());
     const { worker, n, returned } = request;
     // Work that is returned with a registration may have been recalled by an earlier leader.

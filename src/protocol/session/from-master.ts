@@ -13,6 +13,8 @@ const task = whole.max(limits.tasksPerJobMax);
 const positive = whole.min(1);
 const texts = z.array(text);
 const ranges = z.array(z.object({ job: whole, first: task, count: task, attempt: whole }));
+/** Jobs that the leader no longer has, so the acknowledged reports on them had no effect. */
+const retired = z.array(whole).exactOptional();
 
 // ── the session ──────────────────────────────────────────────────────────────────────────
 
@@ -50,6 +52,7 @@ export const verdict = message("verdict", {
   kill: ranges,
   /** Reports up to this number are recorded. */
   recorded: whole,
+  retired,
   /** The batch as of which the verdict holds. */
   position: position.exactOptional(),
   /** The worker keeps blobs. Otherwise it stores large results with the leader. */
@@ -239,6 +242,7 @@ export const recorded = message("recorded", {
   n: whole,
   /** The index of the batch that recorded them. */
   index: whole,
+  retired,
 });
 
 /** Start nothing new, give back unstarted attempts, and stay connected. With `exit`, say goodbye when done. */

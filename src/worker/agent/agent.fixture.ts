@@ -13,7 +13,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { type Amounts, endReasons } from "../../protocol/model.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
-import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
+import { decodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
 import type {
   LeasingJob,
@@ -100,7 +100,7 @@ export class FakeSlot implements Slot {
   }
 
   /** Ends the running attempt with this outcome. */
-  end(item: OutcomeItem): void {
+  end(item: Omit<SlotOutcome, "given">): void {
     this.begin();
     const given = this.running;
     this.running = undefined;

@@ -295,7 +295,7 @@ export class Agent {
       case "lend":
         return this.#attempts.lending.lend(message.ranges, message.on);
       case "recorded":
-        return this.#attempts.recorded(message.n);
+        return this.#attempts.recorded(message.n, message.retired);
       case "drain":
         return this.#drain(message);
       default:
@@ -303,10 +303,11 @@ export class Agent {
     }
   }
 
-  #applyVerdict({ kill, recorded, data, lent = [], guardsLastCopies }: MasterVerdict): void {
+  #applyVerdict(verdict: MasterVerdict): void {
+    const { kill, recorded, retired, data, lent = [], guardsLastCopies } = verdict;
     this.#hasOldLeader = data === true && !guardsLastCopies;
     this.#ports.blobs?.verdict(data === true);
-    this.#attempts.recorded(recorded);
+    this.#attempts.recorded(recorded, retired);
     for (const range of kill) this.#attempts.cancel(range, endReasons.superseded.code, false);
     this.#attempts.lending.lendOnly(lent);
   }

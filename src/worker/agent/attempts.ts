@@ -40,6 +40,7 @@ import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
 import { ReportDelay } from "./report-delay.ts";
 import { SharedLanes } from "./shared-lanes.ts";
+import { UnrecordedFiles } from "./unrecorded-files.ts";
 import { WaitingResults } from "./waiting-results.ts";
 import { deferredRefusal, parkingLevel } from "../slots/common/deferred-refusal.ts";
 
@@ -67,6 +68,7 @@ export class WorkerAttempts {
   readonly waiting: WaitingResults;
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
+  readonly #files = new UnrecordedFiles();
   readonly #orders = new OrderQueue();
   readonly #room: WorkerResources;
   readonly #lanes: SlotLanes;
@@ -95,7 +97,10 @@ export class WorkerAttempts {
         ended: (outcomes) => {
           this.waiting.ended(outcomes);
           this.#delay.add(outcomes);
-          for (const outcome of outcomes) this.#keep(outcome.given.job.number, asReported(outcome));
+          for (const outcome of outcomes) {
+            this.#files.add(outcome);
+            this.#keep(outcome.given.job.number, asReported(outcome));
+          }
           onChange();
         },
         returned: (attempt) => this.#return(attempt.job.number, attempt),
@@ -353,11 +358,12 @@ export class WorkerAttempts {
   // ── 5. forget ──────────────────────────────────────────────────────────────────────────
 
   /** Forgets the attempts and stored results of reports up to `n`, which the leader has recorded. */
-  recorded(n: number): void {
+  recorded(n: number, retired?: readonly JobNumber[]): void {
     const hashes = this.#o.reports.recorded(n, ({ job, tasks, attempts }) => {
       const known = this.#jobs.known(job);
       for (let i = 0; i < tasks.length; i++) known.delete(attempts[i] ?? 0, tasks[i] ?? 0);
       this.#jobs.settle(job);
+      this.#files.recorded(job, tasks[0], attempts[0], retired);
     });
     this.#o.results.forget(hashes);
     this.#o.outbox.flush();

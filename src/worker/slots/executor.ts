@@ -57,6 +57,14 @@ export function isBehindHead(given: SlotAttempt): boolean {
 /** A value is JSON, or a stored payload if `storedBit` is set. */
 export interface SlotOutcome extends OutcomeItem {
   readonly given: SlotAttempt;
+  readonly files?: HeldFiles;
+}
+
+/** The worker's own links to a command's stored files. If neither method is called, the next worker keeps them. */
+export interface HeldFiles {
+  remove(): void;
+  /** Moves them to `kept/`. */
+  keep(): void;
 }
 
 export interface SlotHandlers {

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from "vitest";
 import { unpackFolder } from "../../lib/tar/unpack.ts";
 import { excludeVariable, keptLevel, outMark } from "../../protocol/data/kept-files.ts";
 import type { CommandCode } from "../../protocol/model.ts";
+import type { HeldFiles } from "./executor.ts";
 import { FakeStore, filesTrial } from "./files-trial.fixture.ts";
 
 const store = new FakeStore();
@@ -31,6 +32,10 @@ function run(
 async function filesOf(archive: { readonly hash: string } | undefined): Promise<string[]> {
   const folder = mkdtempSync(join(trial.dataDir, "unpacked-"));
   await unpackFolder(Readable.from([trial.payloads.get(archive?.hash ?? "")]), folder);
+  return filesIn(folder);
+}
+
+function filesIn(folder: string): string[] {
   return readdirSync(folder, { recursive: true, withFileTypes: true })
     .filter((entry) => !entry.isDirectory())
     .map(({ parentPath, name }) => join(parentPath, name).slice(folder.length + 1))
@@ -83,6 +88,31 @@ test("the files of a command that kills its slot stay on the worker", async () =
   const { value } = await run("echo precious > a; kill -9 $PPID; sleep 5");
   const [, place = ""] = /Its files are in (.*) on worker/.exec(value.message) ?? [];
   expect(readFileSync(join(place, "work", "a"), "utf8")).toBe("precious\n");
+});
+
+test("those do not include its unchanged inputs or its scratch files", async () => {
+  const set = store.folder("set", { path: "1", text: "a" }, { path: "2", text: "b" });
+  const input = [set, store.file("same", "c")];
+  const argv = ["sh", "-c", "sed -i s/a/x/ set/1; touch $TMPDIR/t; kill -9 $PPID; sleep 5"];
+  await using own = filesTrial(store, { command: { ...command, argv } });
+  const { value } = await own.one(input);
+  const [, place = ""] = /Its files are in (.*) on worker/.exec(value.message) ?? [];
+  expect(filesIn(place)).toEqual(["input.json", "work/set/1"]);
+});
+
+test("stored files stay on the worker until their outcome is recorded, and can then be kept", async () => {
+  await using own = filesTrial(store, { command: { ...command, argv: ["touch", "a"] } });
+  const held: HeldFiles[] = [];
+  own.onFiles = (files) => void held.push(files);
+  await own.one(null);
+  await own.one(null);
+  const taken = () =>
+    readdirSync(join(own.dataDir, "slots")).filter((one) => one.startsWith("taken"));
+  expect(taken()).toHaveLength(2);
+  held[0]?.remove();
+  held[1]?.keep();
+  expect(taken()).toEqual([]);
+  expect(filesIn(join(own.dataDir, "kept"))).toEqual([`${own.job.id}-1-1/out/a`]);
 });
 
 test("{out} leads to $SKEIN_OUT from a command's own directory", async () => {

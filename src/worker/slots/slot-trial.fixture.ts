@@ -8,9 +8,9 @@ import { silentLog } from "../../lib/log.ts";
 import { unusableIn } from "../../values/unusable.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
-import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
+import { decodeStored, storedBit } from "../../protocol/outcome-block.ts";
 import type { ResultSource } from "../payloads/upload.ts";
-import type { Executor, SlotAttempt } from "./executor.ts";
+import type { Executor, HeldFiles, SlotAttempt, SlotOutcome } from "./executor.ts";
 import {
   createExecutor,
   type ExecutorOptions,
@@ -44,7 +44,7 @@ export interface TrialEnd {
   readonly micros: number;
   readonly logBytes: number;
   readonly stored: boolean;
-  readonly facts?: OutcomeItem["facts"];
+  readonly facts?: SlotOutcome["facts"];
   /** The stored payloads that the value refers to. */
   readonly payloads: readonly string[];
   // oxlint-disable-next-line typescript/no-explicit-any -- JSON, looked into by assertions
@@ -73,6 +73,8 @@ export class Trial {
   readonly progress: { task: number; percent: number; message: string | undefined }[] = [];
   /** The recorded events, in order. */
   readonly events: string[] = [];
+  /** Stands in for the leader's acknowledgement. */
+  onFiles = (files: HeldFiles): void => files.remove();
   readonly payloads = new Map<string, Buffer>();
   exit: string | undefined;
   ready = false;
@@ -224,7 +226,8 @@ export class Trial {
     rmSync(this.dataDir, { recursive: true, force: true });
   }
 
-  #ended(item: OutcomeItem): void {
+  #ended(item: SlotOutcome): void {
+    if (item.files) this.onFiles(item.files);
     const stored = (item.code & storedBit) !== 0;
     const bytes = stored ? this.payloads.get(decodeStored(item.value).hash) : item.value;
     const reason = endReason(item.code & ~storedBit).name;

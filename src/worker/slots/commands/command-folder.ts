@@ -3,10 +3,12 @@
 //
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
+//   <slot>/a<seq>/placed.json, if files were placed in the working directory (../common/placed-files.ts)
 
 import { lstatSync, mkdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { sep } from "node:path";
+import { placedName } from "../common/placed-files.ts";
 import { removeTree } from "../common/remove-tree.ts";
 
 const subfolders = ["tmp", "out", "work"] as const;
@@ -62,7 +64,7 @@ async function removeUsual(folder: string): Promise<void> {
   if (!lstatSync(folder).isDirectory()) return unlink(folder);
   const removals = subfolders.map((name) => removeWithFiles(pathIn(folder, name)));
   await Promise.allSettled([...removals, unlink(pathIn(folder, "input.json"))]);
-  await rmdir(folder);
+  await rmdir(folder).catch(() => unlink(folder + sep + placedName).then(() => rmdir(folder)));
 }
 
 async function removeWithFiles(folder: string): Promise<void> {

@@ -1,9 +1,10 @@
 // Finds what a command has created or changed in its temporary working directory. For a command without files, this
 // costs one listing of an empty directory.
 
-import { lstatSync, readdirSync, type Stats } from "node:fs";
-import { join, posix } from "node:path";
+import { lstatSync, readdirSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
 import { withSlashes } from "../../../lib/platform/paths.ts";
+import { recordPlaced, stateOf } from "../common/placed-files.ts";
 import { type FoundEntry, listEntries, makeReadable } from "./command-outputs.ts";
 import type { AttemptMirrors } from "./mirror-input.ts";
 
@@ -20,6 +21,7 @@ export function watchForWrites(
   placed?: Pick<AttemptMirrors, "listingOf">,
 ): () => FoundEntry[] {
   const before = placed && statesIn(folder, placed);
+  if (before) recordPlaced(dirname(folder), before);
   return () =>
     listIfPresent(folder, new Set([alwaysExcluded, ...excluded])).filter(
       ({ name, stats }) => before?.get(name) !== stateOf(stats),
@@ -75,14 +77,4 @@ function statesIn(root: string, placed: Pick<AttemptMirrors, "listingOf">): Map<
     if (!listing) for (const child of readdirSync(path)) names.push(`${name}/${child}`);
   }
   return states;
-}
-
-/**
- * A command can restore a file's mtime, but not its ctime. However, other slots change a shared file's ctime by linking
- * to it.
- */
-function stateOf(stats: Stats): string {
-  if (stats.isDirectory()) return "directory";
-  const { ino, mode, size, mtimeMs, nlink, ctimeMs } = stats;
-  return `${ino} ${mode} ${size} ${mtimeMs} ${nlink === 1 && ctimeMs}`;
 }

@@ -1,4 +1,4 @@
-// Stores the files that a command has left, and makes its outcome. A file is removed only after all are stored.
+// Stores the files that a command has left, and makes its outcome. The files are removed only after that is recorded.
 // Otherwise they stay on the worker (rescued-files.ts).
 
 import { lstatSync } from "node:fs";
@@ -9,12 +9,12 @@ import { limits } from "../../../protocol/limits.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { SlotOutputs } from "../common/wire.ts";
-import type { SlotOutcome } from "../executor.ts";
+import type { HeldFiles, SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { notStored, rowItem, store, type StoreContext } from "./outcome-items.ts";
 import { valueItem, verdictItem } from "./outcome-items.ts";
-import { type Rescued, rescueFiles } from "./rescued-files.ts";
-import { removeTaken, takeSlotFile } from "./slot-folder.ts";
+import { moveToKept, type Rescued, rescueFiles } from "./rescued-files.ts";
+import { removeTakenSync, takeSlotFile } from "./slot-folder.ts";
 
 /** Never rejects. */
 export async function commandItem(
@@ -36,14 +36,21 @@ export async function commandItem(
     const item = failed
       ? withKept(failed, stored)
       : await valueItem(entry, resultOf(said, stored), said.micros, context);
-    await mapLimited(taken, ([path]) => removeTaken(path, context.log));
-    return { ...item, payloads: stored.map(({ hash }) => hash) };
+    const files = taken.length > 0 && { files: held(entry, taken, context) };
+    return { ...item, payloads: stored.map(({ hash }) => hash), ...files };
   } catch (error) {
     // Both lists may have holes.
     context.forgetResults(Object.values(stored).map(({ hash }) => hash));
     const item = failed ?? notStored(entry, error, said.micros, context);
     return rescueFiles(entry, item, Object.values(taken), context);
   }
+}
+
+function held(entry: SentAttempt, taken: readonly Rescued[], context: StoreContext): HeldFiles {
+  return {
+    remove: () => taken.forEach(([path]) => removeTakenSync(path, context.log)),
+    keep: () => void moveToKept(entry, taken, context),
+  };
 }
 
 function failureOf(entry: SentAttempt, { failure, micros, seq }: SlotOutputs) {

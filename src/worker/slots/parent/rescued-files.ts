@@ -1,8 +1,8 @@
-// The last resort for a command's files that the cluster cannot store: they stay on the worker's disk until somebody
-// removes them, and the attempt's error says where.
+// The last resort for a command's files that no job can keep: they stay on the worker's disk until somebody
+// removes them. The worker's log says where, and so does the attempt's error if it has not been reported yet.
 //
 //   <dataDir>/kept/<job>-<task>-<attempt>/
-//   <dataDir>/kept/<name in slots/>          left by a worker that has died, so only the next worker's log says where
+//   <dataDir>/kept/<name in slots/>          left by a worker that has died
 
 import { lstatSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
@@ -11,6 +11,7 @@ import { orElse } from "../../../lib/untrusted.ts";
 import { isFileName } from "../../../protocol/data/values.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { errorBytes } from "../../outcomes/task-errors.ts";
+import { reduceToWritten } from "../common/placed-files.ts";
 import type { SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 
@@ -26,11 +27,25 @@ export type Rescued = readonly [path: string, name: string];
 
 /** Returns the failure `item`, which then says where the files are. Never throws. */
 export function rescueFiles(
-  { job, given: { task, attempt } }: SentAttempt,
+  entry: SentAttempt,
   item: SlotOutcome,
   files: readonly Rescued[],
-  { folder, workerId, log }: RescueContext,
+  context: RescueContext,
 ): SlotOutcome {
+  const place = moveToKept(entry, files, context);
+  if (place === undefined) return item;
+  const read = (): TaskError => JSON.parse(Buffer.from(item.value).toString());
+  const error = orElse(read, { name: "Error", message: "it failed" });
+  const message = `${error.message}. Its files are in ${place} on worker ${context.workerId}`;
+  return { ...item, value: errorBytes({ ...error, message }) };
+}
+
+/** Returns their new directory, if there were any. Never throws. */
+export function moveToKept(
+  { job, given: { task, attempt } }: SentAttempt,
+  files: readonly Rescued[],
+  { folder, log }: RescueContext,
+): string | undefined {
   const place = join(folder, "..", "..", "kept", `${job.id}-${task}-${attempt}`);
   let count = 0;
   for (const [path, name] of files) {
@@ -46,12 +61,9 @@ export function rescueFiles(
       log.warn("failed to keep a command's file", { job: job.id, task, attempt, path, error });
     }
   }
-  if (count === 0) return item;
+  if (count === 0) return undefined;
   log.warn("kept a command's files on this worker", { job: job.id, task, attempt, place });
-  const read = (): TaskError => JSON.parse(Buffer.from(item.value).toString());
-  const error = orElse(read, { name: "Error", message: "it failed" });
-  const message = `${error.message}. Its files are in ${place} on worker ${workerId}`;
-  return { ...item, value: errorBytes({ ...error, message }) };
+  return place;
 }
 
 /** For the attempt that a slot was running when it died. */
@@ -61,7 +73,7 @@ export function rescueFolder(
   context: RescueContext,
 ): SlotOutcome {
   const folder = join(context.folder, `a${entry.seq}`);
-  return hasFiles(folder) ? rescueFiles(entry, item, [[folder, "."]], context) : item;
+  return reduceToWritten(folder) ? rescueFiles(entry, item, [[folder, "."]], context) : item;
 }
 
 /**
@@ -73,16 +85,10 @@ export function rescueLeftovers(left: string, isSlot: boolean, log: Log): void {
   for (const path of paths) {
     const name = basename(path);
     const isOutput = /^(?:taken-[\da-f-]+)?output-/.test(name);
-    if (!isOutput && !(/^a\d+$/.test(name) && hasFiles(path))) continue;
+    if (!isOutput && !(/^a\d+$/.test(name) && reduceToWritten(path))) continue;
     const place = join(left, "..", "..", "kept", basename(left), isSlot ? name : "");
     mkdirSync(dirname(place), { recursive: true });
     renameSync(path, place);
     log.warn("kept a command's files on this worker", { place });
   }
-}
-
-function hasFiles(attemptFolder: string): boolean {
-  return ["work", "out"].some((name) =>
-    orElse(() => readdirSync(join(attemptFolder, name)).length > 0, false),
-  );
 }

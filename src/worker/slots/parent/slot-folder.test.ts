@@ -10,6 +10,7 @@ import { createLog } from "../../../lib/log.ts";
 import { startTime } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";
+import { recordPlaced } from "../common/placed-files.ts";
 import { shortFolder } from "../common/short-folder.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { commandItem } from "./command-items.ts";
@@ -77,7 +78,15 @@ describe("the files of a command whose worker died", () => {
 
   test("are kept by the next worker, however far they had been handed over", async () => {
     const written = ["a1/out/a.gz", "a2/work/model", "output-3-0", "output-4-0"];
-    leave(...written, "a5/input.json", "a5/tmp/scratch", "mirror-1/input", "result-6");
+    leave(
+      ...written,
+      "a7/work/half-placed",
+      "a5/input.json",
+      "a5/tmp/scratch",
+      "mirror-1/input",
+      "result-6",
+    );
+    recordPlaced(join(slot, "a2"), new Map());
     await takeSlotFile(slot, "output-4-0");
     await takeSlotFile(slot, "result-6");
     killLeftovers(dataDir, log);
@@ -188,6 +197,7 @@ describe("files that cannot be removed", () => {
     const outputs = { ...said, kind: "outputs", stdout: "", folder: slot } as const;
     const item = await commandItem(entry, { ...outputs, files: [{ name: "out", file }] }, context);
     expect(item).toMatchObject({ task: 5, code: endReasons.succeeded.code });
+    item.files?.remove();
     expect(lines).toHaveLength(1);
   });
 

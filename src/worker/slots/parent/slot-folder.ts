@@ -10,7 +10,7 @@
 
 import { randomUUID } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { rmSync, statSync, writeFileSync } from "node:fs";
+import { rmSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { rename, unlink } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Log } from "../../../lib/log.ts";
@@ -67,13 +67,17 @@ export async function withSlotFile<T>(
     return await use(path, found.size);
   } finally {
     // A folder stays until the worker's next start, because the task may still be working inside it.
-    await removeTaken(path, log);
+    await unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
   }
 }
 
-/** Never rejects. What cannot be removed goes at the worker's next start. */
-export function removeTaken(path: string, log: Log): Promise<void> {
-  return unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
+/** Never throws. It is synchronous, because a worker may exit as soon as its last outcome is recorded. */
+export function removeTakenSync(path: string, log: Log): void {
+  try {
+    unlinkSync(path);
+  } catch (error) {
+    log.warn(notRemoved, { path, error });
+  }
 }
 
 /** Moves something that a slot has named out of the task's reach, and returns its path. The caller removes it. */
