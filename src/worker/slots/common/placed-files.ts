@@ -23,7 +23,11 @@ export function stateOf(stats: Stats): string {
 }
 
 export function recordPlaced(attemptFolder: string, states: PlacedStates): void {
-  writeFileSync(join(attemptFolder, placedName), JSON.stringify([...states]));
+  try {
+    writeFileSync(join(attemptFolder, placedName), JSON.stringify([...states]));
+  } catch {
+    // The disk is full. Without a complete record, a crash keeps the inputs too.
+  }
 }
 
 /**
