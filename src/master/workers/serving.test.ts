@@ -52,7 +52,7 @@ beforeEach(async () => {
     worker,
     incarnation,
     phase: "active",
-  } as WorkerSession; // The checks read no other fields.
+  } as unknown as WorkerSession; // The checks read no other fields.
 });
 afterEach(() => world[Symbol.asyncDispose]());
 
