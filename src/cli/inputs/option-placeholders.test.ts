@@ -11,22 +11,13 @@ async function map(flags: string, stdin = "") {
 }
 
 test.each([
-  ["--input 0..1 --env SHARD={} -- job", "env SHARD=0 job\nenv SHARD=1 job\n"],
-  ["--grid lr=0.1 --env LR={lr} --env A=1 -- fit", "env LR=0.1 fit\n"],
-  ["--input 7..7 --out res --env OUT={out} -- job", "env OUT=../out job 7\n"],
+  ["--input 0..1 -- env SHARD={} job", "env SHARD=0 job\nenv SHARD=1 job\n"],
   ["--input 7..7 --env F={print} -- job", "job 7\n"],
   ["--grid n=7 --env F={n} --literal {n} -- job {1} {n}", "job 7 '{n}'\n"],
   ["--input 7..7 --literal {} -- find {1} -exec rm {} +", "find 7 -exec rm '{}' +\n"],
   ["--input 7..7 --literal {epoch} --label a={epoch} -- fit {epoch}", "fit '{epoch}' 7\n"],
 ])("%s runs %j", async (flags, stdout) => {
   expect(await map(flags)).toEqual({ code: 0, stdout, stderr: "" });
-});
-
-test("a line exports the variables that have placeholders, and the job has only the others", async () => {
-  const { argv, env, items } = await fillCommand("job", ["a b"], { env: { A: "{}", B: "1" } });
-  expect(env).toEqual({ B: "1" });
-  expect(argv[2]).toContain(`export 'A='"$_1"''; job`);
-  expect(await Array.fromAsync(items)).toEqual(["a b"]);
 });
 
 test("literal braces reach the script of a line, and stay out of the task's label", async () => {
@@ -50,6 +41,10 @@ test.each([
   "--key {#}",
   "--grid o={n}.txt",
   "--env {n}=1",
+  "--env FILTER={n}",
+  "--env OPTIONS={}",
+  `--env 'CONFIG={"plugins":{}}'`,
+  "--env OUT={out}",
   "--prepare 'touch {}'",
 ])("%s is refused", async (flags) => {
   const stderr = expect.stringContaining(`${flags.split(" ")[0]} applies to the entire job`);
@@ -57,7 +52,7 @@ test.each([
 });
 
 test.each([
-  ["--input 1..2 --env P={} -- {}", "could take '{}' for a variable"],
+  ["--input 1..2 --env SHARD={} -- job", "env NAME={} PROGRAM"],
   ["--input 1..2 --literal name -- x", "one pair of braces"],
   ["--input 1..2 --literal {} -- x {}", "without its input"],
   ["--rows - -- x {Sample ID}.bam", "has split {Sample ID}"],

@@ -67,7 +67,6 @@ test.each([
     const why = "names no input or column";
     await expect(ran(["x", "{1}", word], [input])).rejects.toThrow(why);
     await expect(fillCommand(`x {1} '${word}'`, [input])).rejects.toThrow(why);
-    await expect(fillCommand(["x"], [input], { env: { A: word } })).rejects.toThrow(why);
   }
 });
 

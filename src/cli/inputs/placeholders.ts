@@ -31,7 +31,6 @@ import {
   withoutPart,
 } from "./braces.ts";
 import { asArgument, InputFile } from "./input-file.ts";
-import { settingVariables } from "./option-placeholders.ts";
 import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
 
 export interface FilledCommand {
@@ -41,8 +40,6 @@ export interface FilledCommand {
   readonly items: AsyncIterable<unknown>;
   /** What the user should know about the placeholders. */
   readonly notices: readonly string[];
-  /** The variables that are equal for all inputs. The command sets the others. */
-  readonly env: Variables | undefined;
 }
 
 export interface FillOptions {
@@ -56,14 +53,12 @@ export interface FillOptions {
   readonly appended?: readonly string[];
   /** The values of --in that have placeholders. */
   readonly ownPaths?: readonly OwnPath[];
-  readonly env?: Variables | undefined;
   /** The marks that --literal declares to be text. */
   readonly literal?: readonly string[];
   readonly cwd?: string;
 }
 
 type Items = Iterable<unknown> | AsyncIterable<unknown>;
-type Variables = Readonly<Record<string, string>>;
 type Row = Readonly<Record<string, unknown>>;
 
 /** $SKEIN_OUT, as a command sees it from its own working folder. */
@@ -98,20 +93,13 @@ export async function fillCommand(
   const { hasFiles = false, appended = [""], ownPaths = [], literal = [] } = options;
   const isLine = typeof typed === "string";
   const items = iterate(inputs);
-  const variables = Object.entries(options.env ?? {});
-  const texts = [typed, variables.map(([, value]) => value)].flat();
-  const { ahead, columns, used, unknown, usesOut } = await resolveMarks(texts, items, options);
+  const words = [typed].flat();
+  const { ahead, columns, used, unknown, usesOut } = await resolveMarks(words, items, options);
   const notices = warningsAbout(used, columns);
   const known = used.length > 0 ? used : appended;
   if (options.hasColumns && (isLine || used.length === 0)) checkColumnsNamed(known, ahead[0]);
   if (known.some((mark) => literal.includes(mark)))
     throw usageError("--literal leaves the command without its input.", "Write {1} for the input.");
-  const own = variables.filter(([, value]) =>
-    marksIn([value]).some((mark) => used.includes(mark) || (usesOut && mark === "out")),
-  );
-  const env = options.env && Object.fromEntries(variables.filter((one) => !own.includes(one)));
-  const assignments = own.map(([name, value]) => `${name}=${value}`);
-  const words = settingVariables([typed].flat(), assignments, { isLine });
   const out = options.hasOwnDirectory ? outMark : outFolder;
   const [program = "", ...args] = [
     ...(usesOut ? words.map((word) => word.replace(outMarks, out)) : words),
@@ -134,7 +122,7 @@ export async function fillCommand(
   // A grid makes each input a row, so a worker that replaced {} by itself would insert the row as JSON.
   const isWhole = [...known, ...appended].every((mark) => mark === "");
   const isPlain = isWhole && !hasFiles && ownPaths.length === 0 && !hasLiterals;
-  const command = { argv, env, notices };
+  const command = { argv, notices };
   const watch = line === undefined ? undefined : bashWatch(line, known);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
   const filling = { ...options, known, columns, watch, hasLiterals };

@@ -8,7 +8,6 @@ async function map(stdin: string, flags: string) {
 
 test.each([
   ["a header that the command names", "a,b\n1,2\n3,4\n", "-- x {a} {2}"],
-  ["a header that only an option names", "a,b\n1,2\n3,4\n", "--env A={a} -- x {1} {2}"],
   ["a declared header", "a,b\n1,2\n3,4\n", "--header -- x {1} {2}"],
   ["no header", "1,2\n3,4\n", "--no-header -- x {1} {2}"],
   ["a header in another letter case", "A,B\n1,2\n3,4\n", "-- x {a} {b/}"],

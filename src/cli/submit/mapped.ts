@@ -1,8 +1,6 @@
 // Turns the arguments of `skein map` into its task and its inputs, without contacting a cluster.
 
 import { existsSync } from "node:fs";
-import { withSlashes } from "../../lib/platform/paths.ts";
-import { programName } from "../../text/shell/command-line.ts";
 import { plural } from "../../text/format.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
@@ -117,7 +115,7 @@ async function mappedCommand(
   const sends = movesFiles(options) || templates.length > 0;
   checkNotSplit([typed].flat());
   const literal = literalMarks(options.literal);
-  const named = namedIn([typed, templates, Object.values(options.env ?? {})].flat()).filter(
+  const named = namedIn([typed, templates].flat()).filter(
     (mark) => !literal.includes(mark) && !columnNamed(gridNames(options), withoutPart(mark)),
   );
   const read = await inputsOf(options, { isCommand: true, named, sends }, cli);
@@ -125,14 +123,13 @@ async function mappedCommand(
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
   const say = (text: string) => cli.say(text);
-  const { argv, env, fill, items, notices } = await fillCommand(typed, inputs.items, {
+  const { argv, fill, items, notices } = await fillCommand(typed, inputs.items, {
     hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
     hasOwnDirectory: options.cwd !== undefined,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),
     ownPaths,
-    env: options.env,
     literal,
   });
   // The SDK would otherwise repeat those about ambiguous placeholders.
@@ -140,11 +137,8 @@ async function mappedCommand(
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;
-  // The command may have become an argument of env.
-  const name =
-    options.name ?? programName(withSlashes(typeof typed === "string" ? argv[0] : typed[0]));
   return {
-    task: commandTask(argv, { ...options, name, ...(env && { env }) }, { fill }),
+    task: commandTask(argv, options, { fill }),
     inputs: { ...inputs, items: isChecked ? await readAhead(checked) : checked },
     shows: "output",
     sharedPaths: shared?.length ? shared : undefined,
