@@ -31,6 +31,8 @@ export interface Ended {
   /** An end reason's code; 0 is success. */
   readonly code?: number;
   readonly micros?: number;
+  /** The JSON of the result or the error. */
+  readonly value?: string;
 }
 
 export interface Submitted {
@@ -157,13 +159,13 @@ export class Cluster {
 
   /** Reports finished attempts. By default, they are the current attempts and succeeded. */
   report(worker: number, job: Job, ends: readonly Ended[], building?: Building): void {
-    const items = ends.map(({ task, attempt, code = 0, micros = 1_000_000 }) => ({
+    const items = ends.map(({ task, attempt, code = 0, micros = 1_000_000, value = "1" }) => ({
       task,
       attempt: attempt ?? job.tasks.run?.attempt[task] ?? 1,
       code,
       micros,
       logBytes: 0,
-      value: new Uint8Array([49]),
+      value: new TextEncoder().encode(value),
     }));
     const { info, reports } = this.workerOf(worker);
     this.ask({

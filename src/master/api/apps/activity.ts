@@ -188,9 +188,12 @@ export function addTaskGauges(
       labels: ["task"],
     },
     () =>
-      master.loop
-        .peek((state) => refusedTasks(state, limits.tasksShownMax))
-        .map(({ task }) => [1, task]),
+      master.loop.peek((state) => {
+        const parked = refusedTasks(state, limits.tasksShownMax).map(({ task }) => task);
+        const deferred = master.health.evidence.refusals.waiting(state);
+        const tasks = new Set([...parked, ...deferred.map(({ job }) => job.spec.task)]);
+        return [...tasks].slice(0, limits.tasksShownMax).map((task) => [1, task] as const);
+      }),
   );
   registry.gauge(
     {

@@ -238,6 +238,10 @@ test.each([endReasons.retryLater, endReasons.noInput])(
       { text: verdict },
       { text: expect.stringContaining(refusal.hint) },
     ]);
+    const status = (await world.get("/v1/status")).json["verdict"];
+    expect(status).toContain("(order) cannot continue, because its replay does not match");
+    expect(status).not.toContain(refusal.message);
+    expect((await world.get("/metrics")).text).toContain('skein_task_parked{task="order"} 1');
   },
 );
 

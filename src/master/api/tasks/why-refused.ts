@@ -2,25 +2,16 @@
 // reason (Q33), and only the attempt's error shows the cause and the remedy.
 
 import { parseError } from "../../../core/jobs/parse-error.ts";
-import { endReasons } from "../../../protocol/model.ts";
 import type { WhyView } from "../../../protocol/views.ts";
+import { refusalCodeOf } from "../../health/alerts/deferred-refusals.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
-
-const deferralReasons = new Set<number>([endReasons.retryLater.code, endReasons.noInput.code]);
-const refusalCodes = new Set<unknown>([
-  "unrecorded_await",
-  "replay_diverged",
-  "invalid_call",
-  "too_large",
-]);
 
 export function withDeferredRefusal(view: WhyView, attempts: readonly AttemptRecord[]): WhyView {
   const last = attempts.at(-1);
-  if (view.phase !== "retrying" || !last?.error || !deferralReasons.has(last.code)) return view;
-  const { message, hint, fields } = parseError(last.error);
-  // Spreading is safe for a value of any type.
-  const { code }: Record<string, unknown> = { ...(fields as object) };
-  if (!refusalCodes.has(code) || typeof message !== "string") return view;
+  if (view.phase !== "retrying" || !last?.error || !refusalCodeOf(last.code, last.error))
+    return view;
+  const { message, hint } = parseError(last.error);
+  if (typeof message !== "string") return view;
   const verdict = `Its workflow was refused: ${message}`;
   const texts = typeof hint === "string" ? [verdict, hint] : [verdict];
   // Drop the sentence about the backoff, which would name the substitute end reason instead of the refusal.

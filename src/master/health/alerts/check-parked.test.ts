@@ -69,6 +69,27 @@ test("the parked jobs of a task are one alert and no other, also across a restar
   ]);
 });
 
+test.each([
+  ["a refusal is one alert until the job continues", "unrecorded_await", ["since", "to"]],
+  ["a task's own deferral is no alert", undefined, []],
+])("below feature level 12, %s", (_, code, times) => {
+  const cluster = new WatchedCluster();
+  cluster.state.featureLevel = 11;
+  const worker = appWorker(cluster, "w1", version("v1"));
+  cluster.run(100);
+  const job = enqueue(cluster, "order");
+  const value = JSON.stringify({ fields: { code, afterMs: limits.refusalDelayMs } });
+  cluster.behaviour = () => "runs";
+  for (let tries = 0; tries < 3; tries++) {
+    cluster.report(worker, job, [{ task: 0, code: endReasons.retryLater.code, value }]);
+    cluster.run(limits.refusalDelayMs / 1_000 + 1);
+  }
+  cluster.run(100);
+  expect(cluster.story).toEqual(
+    times.map((word) => expect.stringMatching(`^JobsParked order .*${word}`)),
+  );
+});
+
 test("an undo that failed before it was parked is not also reported as failing", () => {
   const cluster = new UndoCluster();
   const worker = cluster.worker("w1");

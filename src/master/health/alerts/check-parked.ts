@@ -9,6 +9,7 @@ import { isOfBundle, refusersText } from "../../../display/parked-text.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../text/format.ts";
+import type { DeferredRefusal } from "./deferred-refusals.ts";
 import { raise } from "./raise.ts";
 
 interface RefusedTask {
@@ -26,6 +27,18 @@ const checksMax = 20;
 
 export function checkParked(state: State): Alert[] {
   return refusedTasks(state, pastLimits.alertsEachMax).map(alertOf);
+}
+
+/** Raises the same alert for the jobs that would be parked at feature level 12. */
+export function checkDeferred(refusals: readonly DeferredRefusal[]): Alert[] {
+  return refusals.map(({ job, code }) => {
+    const [id, { task }] = [shortId(job.id), job.spec];
+    const { cause, fix } = textOf(code);
+    const remedy = code === "too_large" ? "Finish the upgrade." : fix;
+    const text = `Job ${id} (${task}) cannot continue, because ${cause}. ${remedy} Until the upgrade is complete, such jobs are not parked, but tried again within five minutes. See \`skein why ${id}\`.`;
+    const link = `/jobs/${job.id}`;
+    return raise("JobsParked", text, { about: task, hint: `skein why ${id}`, link });
+  });
 }
 
 /** Keeps the first few of `checkParked`'s alerts, and sums up the other tasks in one. */

@@ -12,12 +12,14 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import type { AbsenceReason } from "./check-standbys.ts";
 import type { Pause } from "./check-tasks.ts";
+import { DeferredRefusals } from "./deferred-refusals.ts";
 import { RecentAttempts } from "./recent-attempts.ts";
 import { TaskOutages } from "./task-outages.ts";
 
 export class Evidence {
   readonly attempts: RecentAttempts;
   readonly outages: TaskOutages;
+  readonly refusals = new DeferredRefusals();
   readonly pauses = new Map<string, Pause>();
   readonly #clock: Clock;
   /**
@@ -46,6 +48,7 @@ export class Evidence {
     for (const effect of effects) {
       if (effect.kind === "note") this.#noted(state, effect.note);
       else this.attempts.performed(state, effect);
+      this.refusals.performed(state, effect);
     }
   }
 

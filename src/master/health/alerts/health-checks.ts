@@ -25,7 +25,7 @@ import { checkLostCommits } from "./check-lost-commits.ts";
 import { checkMemory } from "./check-memory.ts";
 import { checkOverdue } from "./check-overdue.ts";
 import { checkTokens } from "./check-owners.ts";
-import { firstParked, checkParked } from "./check-parked.ts";
+import { checkDeferred, checkParked, firstParked } from "./check-parked.ts";
 import { checkProgress, worstStalls } from "./check-progress.ts";
 import { checkSchedules } from "./check-schedules.ts";
 import { checkOwnMaster } from "./check-self.ts";
@@ -98,6 +98,7 @@ export function shownAlerts(master: Master, state: State, time: number): Alert[]
     down: worstFew(found.down),
     stuck: worstFew(found.stuck),
     parked: firstParked(state, found.parked, eachMax),
+    deferred: worstFew(found.deferred),
     overdue: worstFew(found.overdue),
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
@@ -186,6 +187,7 @@ function runChecks(master: Master, state: State, time: number) {
     down: evidence.outages.alerts(),
     stuck: [...checkStuck(state, time, unhealthy, isScaled), ...checkBuilds(state)],
     parked: checkParked(state),
+    deferred: checkDeferred(evidence.refusals.waiting(state)),
     overdue: checkOverdue(state, overdue),
     stalled: checkProgress(state, time, master.health.progress),
     failures: checkFailures(state, evidence.attempts.failing(state), master.clock.now(), named),

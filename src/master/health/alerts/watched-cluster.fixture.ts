@@ -18,7 +18,7 @@ import { ProgressWatch } from "../progress/progress-watch.ts";
 import { stillFailing } from "./check-apps.ts";
 import { Evidence } from "./evidence.ts";
 import { checkFailures } from "./check-failures.ts";
-import { checkParked } from "./check-parked.ts";
+import { checkDeferred, checkParked } from "./check-parked.ts";
 import { checkSchedules } from "./check-schedules.ts";
 import { checkStandbys } from "./check-standbys.ts";
 import { checkQueues, checkStuck } from "./check-tasks.ts";
@@ -163,6 +163,7 @@ export class WatchedCluster extends Cluster {
       ...checkUnhealthy(state, unhealthy),
       ...checkSchedules(state, this.clock.wall(), this.progress),
       ...checkParked(state),
+      ...checkDeferred(evidence.refusals.waiting(state)),
       ...checkUndos(state, time),
       ...evidence.outages.alerts(),
       ...checkStuck(state, time, unhealthy, isScaled),
