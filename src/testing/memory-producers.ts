@@ -5,8 +5,8 @@ import type { TaskContext } from "../sdk/index.ts";
 import { ChildNames, identityOfChild, submitAs } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
-import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
-import type { Bursts } from "../worker/steps/bursts.ts";
+import { type EffectPorts, trackDeeply } from "../worker/slots/calls/tracking.ts";
+import type { Bursts, Track } from "../worker/steps/bursts.ts";
 import { originOfCode } from "../worker/steps/call-scope.ts";
 import type { StepPort } from "../worker/steps/step-port.ts";
 import type { StepRun } from "../worker/steps/step-run.ts";
@@ -45,9 +45,13 @@ export class MemoryProducers {
     this.#effects = {
       keyOf: stepKey,
       declare: (...effect) => this.#steps?.declare(...effect),
-      inOrder: (request, ...more) => this.#steps?.inOrder(request, ...more) ?? request,
       failed: (...effect) => this.#steps?.noteEffectError(...effect),
-      track: (call) => this.#bursts?.track(Promise.resolve(call)) ?? call,
+      track: (start, ...request) => {
+        const bursts = this.#bursts;
+        return bursts
+          ? bursts.track(start, (one) => this.#steps?.inOrder(one, ...request))
+          : start();
+      },
     };
     this.producer = new TaskProducer({
       isRepeat: records.records.length > 0,
@@ -67,6 +71,10 @@ export class MemoryProducers {
 
   get #bursts(): Bursts | undefined {
     return this.#servedBursts?.deref();
+  }
+
+  get track(): Track {
+    return this.#effects.track;
   }
 
   /** Call this before the function. */
@@ -96,9 +104,9 @@ export class MemoryProducers {
       return (...given: unknown[]) => {
         const call = (): unknown => member.apply(connection, given);
         const child = this.#declare(name, given);
-        const result = child?.verdict?.then((verdict) => submitAs(verdict, call)) ?? call();
-        if (!(result instanceof Promise)) return withTracking(result, track);
-        return child ? trackDeeply(result, child.track, "submit") : trackDeeply(result, track);
+        if (!child) return trackDeeply(track, call, String(name));
+        const start = () => child.verdict?.then((verdict) => submitAs(verdict, call)) ?? call();
+        return trackDeeply(child.track, start, "submit");
       };
     };
     return new Proxy<Connection>(connection, { get });

@@ -232,7 +232,7 @@ function attempt(
       return signal;
     });
     producers.serve(run, bursts, context);
-    startFunction(bursts, async () =>
+    startFunction(bursts, producers.track, async () =>
       awaitable(asAttemptOf(run, () => task.run?.(input as never, context as never))),
     )
       .then(

@@ -18,6 +18,10 @@ test("a job is rightly parked if only an inserted call follows one that a rollba
   expect((await checkSeed(9_401_082)).differences).toEqual([]);
 });
 
+test("a rollback of a renamed wait that is still open does not park the job", async () => {
+  expect((await checkSeed(9_800_186)).differences).toEqual([]);
+});
+
 describe.each(counterexamples)("the program of seed $seed", ({ seed, hasBackoffs }) => {
   const pinned = { hasBackoffs };
 

@@ -1,7 +1,7 @@
 // A task that runs again gets the same job from each submit, and sees its children end in the same order (F2, F3, Q10).
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
+import { defineTask, type Duration, type TaskContext } from "../../src/sdk/index.ts";
 import { startHosted } from "./hosted.ts";
 
 /** `run` counts from 1, across attempts. */
@@ -65,6 +65,32 @@ describe("equal submits", () => {
     expect(replayed).toEqual(first);
   });
 
+  test("keep their children, although their options are spelled differently", async () => {
+    const [first, replayed] = await inBothRuns(async ({ skein }, run) => {
+      const ways = [
+        (delay: Duration) => skein.map(ownId, [0], { delay }),
+        (delay: Duration) => skein.submit(ownId, 0, { delay }),
+      ];
+      const ordered = run === 1 ? ways : ways.reverse();
+      const handles = await Promise.all(ordered.map((way, i) => way(i === 0 ? "1s" : 1_000)));
+      return handles.map(({ id }) => id);
+    });
+    expect(replayed).toEqual(first);
+  });
+
+  test("keep their children, although lazy maps are sent in another order", async () => {
+    const [first, replayed] = await inBothRuns(async ({ skein }, run) => {
+      async function* inputs(isLate: boolean) {
+        if (isLate) await pass(`sent in ${run}`);
+        yield 0;
+      }
+      const onJob = () => open(`sent in ${run}`);
+      const maps = [1, 2].map((lateIn) => skein.map(ownId, inputs(run === lateIn), { onJob }));
+      return (await Promise.all(maps)).map(({ id }) => id);
+    });
+    expect(replayed).toEqual(first);
+  });
+
   test("run concurrently", async () => {
     await resultOf(({ skein }) => Promise.all([3, 3, 3].map((count) => skein.run(meet, count))));
     expect([runs, arrivals]).toEqual([1, 3]);
@@ -86,6 +112,23 @@ describe("a replay has the same winner in a race", () => {
     ["runs", ({ skein }, name) => skein.run(gated, name)],
     ["submits", ({ skein }, name) => skein.submit(gated, name).then((one) => one.result())],
     ["maps", async ({ skein }, name) => (await (await skein.map(gated, [name])).results())[0]],
+    [
+      "streams",
+      async ({ skein }, name) =>
+        (await (await skein.map(gated, [name])).resultsInOrder().next()).value,
+    ],
+    [
+      "enqueued jobs",
+      async (_, name) => {
+        const { jobs } = cluster.worker;
+        return jobs.job("gated", (await jobs.enqueue("gated", name)).id).result();
+      },
+    ],
+    [
+      "jobs that are named by their ids",
+      async ({ skein }, name) =>
+        (await skein.job((await skein.submit(gated, name)).id).results())[0],
+    ],
   ])("of two %s", async (_, wait) => {
     const winners = await inBothRuns((ctx) => {
       open("fast");
@@ -102,6 +145,27 @@ describe("a replay has the same winner in a race", () => {
       return decided([ctx.skein.run(gated, "child"), step], loser);
     });
     expect(winners).toEqual([winner, winner]);
+  });
+
+  test("of an enqueue and a step", async () => {
+    const winners = await inBothRuns((ctx) => {
+      const step = ctx.step("own", () => pass("step").then(() => "step"));
+      return decided([step, cluster.worker.jobs.enqueue("ownId", 0).then(() => "enqueue")], "step");
+    });
+    expect(winners).toEqual(["enqueue", "enqueue"]);
+  });
+
+  test("and a map may read a stream beside an open wait", async () => {
+    const found = await inBothRuns(async ({ skein, waitFor }) => {
+      void waitFor("cancelled", { timeout: "1h" });
+      for (const name of ["a", "b"]) open(name);
+      const first = await skein.map(gated, ["a", "b"]);
+      return (await skein.map(gated, first.resultsInOrder())).results();
+    });
+    expect(found).toEqual([
+      ["a", "b"],
+      ["a", "b"],
+    ]);
   });
 
   test("whose loser ends only after the attempt", async () => {
@@ -121,6 +185,26 @@ describe("a replay has the same winner in a race", () => {
       return ctx.unrecorded(() => child);
     });
     expect(found).toEqual(["child", "child"]);
+  });
+});
+
+describe("a stream whose items differ in a replay", () => {
+  const lastProgress = async ({ skein }: TaskContext) =>
+    (await Array.fromAsync((await skein.map(ownId, [0])).progress())).at(-1)?.done;
+
+  test("may be read between steps while nothing else is pending", async () => {
+    expect(await inBothRuns(lastProgress)).toEqual([1, 1]);
+  });
+
+  test("parks the job if it may have decided a race", async () => {
+    const refusal = Promise.withResolvers<unknown>();
+    program = async (ctx) => {
+      await Promise.race([lastProgress(ctx), ctx.sleep("deadline", "1h")]);
+      await ctx.step("next", () => refusal.resolve("it ran")).catch(refusal.resolve);
+    };
+    const { id } = await cluster.worker.jobs.enqueue("parent", null);
+    expect(await refusal.promise).toMatchObject({ code: "unrecorded_await" });
+    await cluster.worker.jobs.job("parent", id).cancel();
   });
 });
 
@@ -172,6 +256,27 @@ describe("a detached submit", () => {
     );
     const ids = found.flat();
     expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 2, 1, 4, 2]);
+  });
+
+  test("is matched by the outputs that it refers to", async () => {
+    const [first, second] = await inBothTries(async ({ skein }) => {
+      const { outputs } = await skein.map(ownId, [1]);
+      const jobs = [
+        await skein.submit(ownId, { outputs }, later),
+        await skein.map(ownId, outputs, later),
+      ];
+      return jobs.map(({ id }) => id);
+    });
+    expect(second).toEqual(first);
+  });
+
+  test("from an iterator is refused by a retry, unless it has a key", async () => {
+    const map = async ({ skein }: TaskContext, key?: string) =>
+      (await skein.map(ownId, [1, 2].values(), { ...later, key })).id;
+    await expect(inBothTries((ctx) => map(ctx))).rejects.toThrow(/already submitted this detached/);
+    expect(runs).toBe(2);
+    const [first, second] = await inBothTries((ctx) => map(ctx, "numbers"));
+    expect(second).toBe(first);
   });
 
   test("returns a working handle of the earlier job", async () => {

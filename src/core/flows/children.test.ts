@@ -3,6 +3,7 @@ import { limits } from "../../protocol/limits.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
+import { stepsOf } from "../steps/steps.ts";
 import { isAsleep } from "./families.ts";
 import { sleepersOn } from "./sleep.ts";
 import { attempts, command, FlowCluster, needs } from "./flows.fixture.ts";
@@ -15,6 +16,16 @@ function withParent(spec = {}, amounts: Record<string, number> = { cpu: 1_000 })
   const worker = cluster.join("w1", amounts);
   return { cluster, worker, parent: cluster.submit({ spec }) };
 }
+
+test("the receipt of a detached job is recorded by the decision that creates the job", () => {
+  const { cluster, parent } = withParent();
+  const detach = (receipt?: string) =>
+    cluster.child(parent, { outlive: true, waits: false, receipt });
+  detach();
+  expect(stepsOf(parent, 0)).toBeUndefined();
+  detach("0123456789abcdef");
+  expect(stepsOf(parent, 0)?.count).toBe(1);
+});
 
 describe("lending", () => {
   test("three levels end on one slot", () => {

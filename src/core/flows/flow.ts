@@ -85,6 +85,8 @@ export interface Parent extends AttemptName {
   readonly step?: string | undefined;
   /** It repeats a submit that 0.11.0 or earlier has made, so a new child would be a second one (F16). */
   readonly isClaimOnly?: boolean | undefined;
+  /** The key under which a detached job is recorded (F3). */
+  readonly receipt?: string | undefined;
   /** The submit names no queue, or no priority. */
   readonly inherits: { readonly queue: boolean; readonly priority: boolean };
   readonly outlive: boolean;

@@ -21,7 +21,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Parent } from "../flows/flow.ts";
-import { recordChild } from "../flows/child-records.ts";
+import { recordChild, recordDetached } from "../flows/child-records.ts";
 import { attemptOver, checkChild, childSpec, runningJob } from "../flows/children.ts";
 import { findChild, isClaimable, isInvoke, isUnsuccessful } from "../flows/claims.ts";
 import { stepBody, type Match } from "../flows/claims.ts";
@@ -76,9 +76,10 @@ function refuseParent(state: State, parent: Parent): Refusal {
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   const mayRunAlone = mayStandAlone(turn.state, job, request);
   if (parent.outlive) {
-    return parent.waits && !mayRunAlone
-      ? unrelatedWait("a job with `detached`")
-      : submitJob(turn, { ...request, sender: senderOf(job, parent) });
+    if (parent.waits && !mayRunAlone) return unrelatedWait("a job with `detached`");
+    const detached = submitJob(turn, { ...request, sender: senderOf(job, parent) });
+    if (detached.ok) recordDetached(turn, parent, detached.job);
+    return detached;
   }
   const step = request.spec.labels[stepLabel];
   const named =

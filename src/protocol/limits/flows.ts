@@ -47,6 +47,13 @@ export const flowLimits = {
    */
   stepsMax: 20_000,
   /**
+   * Maximum number of concurrent calls between a workflow's steps whose order is recorded, such as submits, enqueues and
+   * the items of a stream. An undo has no such limit.
+   * @reached The job is parked with `too_large` before a further step or wait begins. Each `skein job release` raises the job's limit by this number.
+   * @user
+   */
+  orderedRequestsMax: 50_000,
+  /**
    * Maximum number of steps, waits and invokes per task or undo until an upgrade from 0.11.0 is complete, which raises
    * the feature level to 12.
    * @reached The job waits without using an attempt, and continues after the upgrade.

@@ -83,6 +83,18 @@ export const submitRoutes = {
         description:
           "With a task token: fails with `replay_diverged` instead of creating a new child.",
       }),
+      rank: z.coerce.number().int().min(0).optional().meta({
+        description:
+          "With a task token: among the equal children of earlier attempts, one with the same rank is preferred.",
+      }),
+      receipt: z
+        .string()
+        .regex(/^[\da-f]{16}$/)
+        .optional()
+        .meta({
+          description:
+            "With a task token and `outlive`: the job's id is recorded under this key among the task's steps.",
+        }),
     }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],

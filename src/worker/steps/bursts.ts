@@ -3,6 +3,7 @@
 // A burst is what the function does until it yields to the event loop. Skein opens one when it starts the function, and
 // when it settles one of its own promises. A replay can repeat exactly those, so a workflow may make calls only in a burst.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { nextTick } from "node:process";
 import { currentScope } from "./call-scope.ts";
 
@@ -42,7 +43,25 @@ function endTick(): void {
 const atStart: Burst = { cause: "" };
 const afterRequest: Burst = { cause: undefined };
 
+/**
+ * Makes a request, and settles as that does. Call it before the function yields to the event loop. A result of `start`
+ * that is no promise is returned unchanged.
+ *
+ * A replay recognizes a request by `name` and by its rank among those with that name. The name is undefined if a replay may
+ * make another number of them, as with the reads of a job's progress. `effect` is the submit or the enqueue in the history
+ * that the request belongs to.
+ */
+export type Track = <T>(start: () => T, name: string | undefined, effect?: string) => T;
+
+/**
+ * What a request awaits is part of it, such as the stream from which a map reads its inputs. The store is only the number of
+ * an attempt's bursts, because a pooled connection keeps the context in which it was opened.
+ */
+const requesting = new AsyncLocalStorage<number>();
+let created = 0;
+
 export class Bursts {
+  readonly #number = ++created;
   #tick = -1;
   #burst = atStart;
   /** The number of pending requests: the calls of `ctx` that are not recorded, such as `ctx.put` and `ctx.skein.run`. */
@@ -74,23 +93,30 @@ export class Bursts {
     this.#burst = burst;
   }
 
-  /** Lets the function make calls after this request settles, provided that it may make calls now. */
-  track<T>(request: Promise<T>): Promise<T> {
-    if (this.isInsideCall) return request;
+  /**
+   * Lets the function make calls after a request settles, provided that it may make calls now. `inOrder` is as
+   * `StepRun.inOrder`.
+   */
+  track<T>(
+    start: () => T,
+    inOrder: (request: Promise<unknown>) => Promise<boolean> | undefined,
+  ): T {
+    if (this.isInsideCall || requesting.getStore() === this.#number) return start();
+    const request = requesting.run(this.#number, start);
+    if (!(request instanceof Promise)) return request;
     const isInBurst = this.current !== undefined;
-    const end = () => {
-      this.requests--;
-      if (isInBurst) this.open(afterRequest);
-      this.onRequestEnd?.();
-    };
-    this.requests++;
-    return request.then(
-      (value) => (end(), value),
-      (error: unknown) => {
-        this.hasFailedRequest = true;
-        end();
-        throw error;
-      },
+    const ended = request.then(
+      () => isInBurst,
+      () => ((this.hasFailedRequest = true), isInBurst),
     );
+    this.requests++;
+    const turn = isInBurst ? inOrder(ended) : undefined;
+    // It settles as the request does.
+    return (turn ?? ended).then((mayContinue) => {
+      this.requests--;
+      if (mayContinue) this.open(afterRequest);
+      this.onRequestEnd?.();
+      return request;
+    }) as T;
   }
 }

@@ -14,13 +14,13 @@ import { AttemptStatus } from "./attempt-status.ts";
 import { CallOutcomes } from "./call-outcomes.ts";
 import { CallTable } from "./call-table.ts";
 import { isListed } from "./changes.ts";
-import { ChildRequests } from "./child-requests.ts";
 import { IdleAttempt } from "./idle-attempt.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
 import type { EndedCall } from "./outcome-queue.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { changedInputs, invalidInReplay } from "./refusals.ts";
 import { Replay, type ReplayAction } from "./replay.ts";
+import { Requests } from "./requests.ts";
 import { RunDeadline } from "./run-deadline.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
 import {
@@ -56,7 +56,7 @@ export class CallLoop {
   readonly outages: UndoOutages;
   readonly limits: StepLimits;
   readonly work: StepWork;
-  readonly requests: ChildRequests;
+  readonly requests: Requests;
   readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
   readonly #room: StepRoom;
@@ -111,7 +111,7 @@ export class CallLoop {
     this.deadline = host.extensions && new RunDeadline(host.extensions);
     this.#outcomes = new CallOutcomes({ host, log, errors, recorder });
     const unrecorded = (this.#unrecorded = new UnrecordedCalls(host.bursts, () => turns.soon()));
-    this.requests = new ChildRequests({ host, log, calls, turns, recorder, unrecorded });
+    this.requests = new Requests({ host, log, calls, turns, room, recorder, unrecorded });
     const pending = (this.#pending = new PendingTries(
       { ...parts, turns },
       {
@@ -289,7 +289,9 @@ export class CallLoop {
   /** An unrecorded call precedes all further outcomes. But it may be awaiting a request that needs none of them. */
   #advanceUnrecorded(): void {
     if (this.#unrecorded.advance()) return;
-    this.requests.advance(this.replay.isPending ? this.recorder.delivered + 1 : undefined);
+    // An earlier release has left no note that would let such a request pass.
+    const hasNotes = this.replay.isPending && !this.replay.history?.predatesEffects;
+    this.requests.advance(hasNotes ? this.recorder.delivered + 1 : undefined);
   }
 
   #perform(action: Exclude<ReplayAction, { kind: "continue" }>): void {
@@ -376,9 +378,10 @@ export class CallLoop {
       // A task is no workflow until it makes a call.
       this.recorder.noteEffect(call.name, call);
       this.#resolveEffect(call);
-    } else if (isIdempotent && history?.predatesEffects)
+    } else if (isIdempotent && history?.predatesEffects) {
+      this.requests.earlierEffects.add(call.name);
       this.#resolveEffect(call, { asNew: () => this.#admitAsNew(call) });
-    else await this.#begin(call);
+    } else await this.#begin(call);
   }
 
   #admitAsNew(effect: Call): Promise<EffectVerdict> {
@@ -472,6 +475,8 @@ export class CallLoop {
     if (this.#isDraining && !call.parent) return calls.move(call, "held");
     if (type === "stop" && this.#pending.takeStop(call, this.replay)) return;
     if (type === "step") calls.remove(call);
+    if (type === "wait" && this.replay.renames.isNewName(call.name))
+      recorder.noteNewName(call.name);
     try {
       const isUnsettled = await this.work.begin(call);
       if (type === "effect") return this.#resolveEffect(call);

@@ -8,10 +8,6 @@ export function effectName(kind: "enqueue" | "child", task: string, digest: stri
   return `${kind}:${task}:${digest.slice(0, digestChars)}`;
 }
 
-export function digestIn(name: string): string {
-  return name.slice(-digestChars);
-}
-
 export function isEnqueue(name: string): boolean {
   return name.startsWith("enqueue:") && effectPattern.test(name);
 }

@@ -57,20 +57,24 @@ function digestOf(full: string, salt: string): string {
   return hash("sha256", salt + full, "base64url").slice(0, digestChars) + salt;
 }
 
+/** Whether reading the inputs has no side effects. Of these, only a DataView is not iterable, and throws when it is read. */
+export function isEager(list: unknown): list is Iterable<unknown> {
+  return (
+    Array.isArray(list) || list instanceof Set || list instanceof Map || ArrayBuffer.isView(list)
+  );
+}
+
 /** Returns undefined for a lazy source, which a replay must not read: it may have side effects. */
 export function hashInputs(
   { input, isMany }: Pick<Invocation, "input" | "isMany">,
   encode: StepHost["encode"],
 ): string | undefined {
   const list = isMany ? input : [input];
-  const isEager =
-    Array.isArray(list) || list instanceof Set || list instanceof Map || ArrayBuffer.isView(list);
-  if (!isEager) return undefined;
+  if (!isEager(list)) return undefined;
   const sum = createHash("sha256");
   let [count, chars] = [0, 0];
   try {
-    // Only a DataView is not iterable, and it throws here.
-    for (const one of list as Iterable<unknown>) {
+    for (const one of list) {
       count++;
       if (chars > comparedCharsMax) continue;
       const json = withoutSpellings(encode(one ?? null));

@@ -188,6 +188,11 @@ export function tooManySteps(most: number): SkeinError {
   return refusal("too_large", message, releaseHint(`${count(limits.stepsMax)} more`));
 }
 
+export function tooManyRequests(most: number): SkeinError {
+  const message = `The task has awaited more than ${count(most)} concurrent calls between its steps, such as enqueues or the items of a stream, so their order cannot be recorded.`;
+  return refusal("too_large", message, releaseHint(`${count(limits.orderedRequestsMax)} more`));
+}
+
 export function tooManyBytes(most: number): SkeinError {
   const message = `The task's inline values, errors and events exceed its limit of ${sizeText(most)}.`;
   return refusal("too_large", message, releaseHint(`another ${sizeText(limits.stepBytesMax)}`));

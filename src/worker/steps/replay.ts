@@ -241,6 +241,9 @@ export class Replay {
   }
 
   #isRemoved({ name, type }: RecordedCall): boolean {
+    // A rollback takes a rename back together with its declaration. Nothing is lost unless the event has arrived.
+    if (type === "wait" && this.#log.note("renamed", name) && !this.#log.find("event", name))
+      return true;
     if (!this.#host.changes) return false;
     const current = this.renames.currentName(name);
     if (type === "wait" && this.renames.nameOfEvent(current) !== name) return true;

@@ -85,6 +85,10 @@ export class StepRecorder {
     return this.#o.log.add(this.#note(insertionOf(request.type), name));
   }
 
+  noteNewName(wait: string): void {
+    this.#notes.push(this.#note("renamed", wait));
+  }
+
   noteQuestion(name: string): void {
     this.#notes.push(this.#note("asked", name));
   }

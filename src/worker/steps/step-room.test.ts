@@ -13,6 +13,7 @@ const usual = { ...limits };
 const lowered = {
   cappedStepsMax: 5,
   stepsMax: 10,
+  orderedRequestsMax: 4,
   openWaitsMax: 6,
   stepInlineBytesMax: 1_000,
   cappedStepBytesMax: 1_500,
@@ -45,8 +46,10 @@ const port: StepPort = {
   results: async () => [],
 };
 
+type Flow = (run: StepRun, bursts: Bursts) => Promise<unknown>;
+
 /** Runs one attempt. Resolves to its result, or to the code with which it parks the job. */
-async function attempt(flow: (run: StepRun) => Promise<unknown>, more: Partial<StepHost> = {}) {
+async function attempt(flow: Flow, more: Partial<StepHost> = {}) {
   const bursts = new Bursts();
   bursts.open();
   const codec = { encode: JSON.stringify, decode: JSON.parse, code: "v1" };
@@ -64,7 +67,7 @@ async function attempt(flow: (run: StepRun) => Promise<unknown>, more: Partial<S
     ...hooks,
     ...more,
   });
-  const ending = flow(run).then(
+  const ending = flow(run, bursts).then(
     (value) => run.finish({ value }),
     (error: unknown) => run.finish({ error }),
   );
@@ -83,6 +86,21 @@ const inTurn = (count: number, value?: unknown, options?: object) => async (run:
   return "done";
 };
 const invocation = { task: {}, input: [], options: {}, isMany: true };
+
+test("too many concurrent requests park the job before a step depends on their order, until a release", async () => {
+  const flow: Flow = async (run, bursts) => {
+    const put = () =>
+      bursts.track(
+        async () => {},
+        (request) => run.inOrder(request, "put"),
+      );
+    await Promise.all(Array.from({ length: 7 }, put));
+    return pay(run, "next");
+  };
+  expect([await attempt(flow), effects]).toEqual(["parked: too_large", []]);
+  records.push(moreRoomNote);
+  expect([await attempt(flow), effects]).toEqual([1, ["next"]]);
+});
 
 describe("the number of steps", () => {
   test("may reach the limit", async () => {

@@ -40,6 +40,9 @@ export class StepRoom {
   #allowances = 1;
   /** Unlike the log's count, this includes the values that are on their way to the leader. */
   #inlineBytes = 0;
+  #requests = 0;
+  /** The order of a request could not be noted, so no call may depend on it. */
+  #hasLostOrder = false;
   #isCapped: Promise<boolean> | undefined;
 
   constructor(host: StepHost, log: StepLog, calls: CallTable) {
@@ -51,6 +54,14 @@ export class StepRoom {
   /** A call counts as soon as it is made, so none of too many parallel calls begins. */
   noteCall({ key, request }: Call): void {
     if (request.type !== "effect") this.#uncounted.push(key);
+  }
+
+  /** Whether the position of another request can be noted. */
+  takeRequest(): boolean {
+    if (++this.#requests <= limits.orderedRequestsMax || this.#host.isUndo) return true;
+    this.#count();
+    this.#hasLostOrder ||= this.#requests > this.#allowances * limits.orderedRequestsMax;
+    return !this.#hasLostOrder;
   }
 
   /** Whether a value of this size goes into its record. Otherwise it is stored separately. */
@@ -68,7 +79,12 @@ export class StepRoom {
    */
   check(call: Call): Promise<SkeinError | undefined> | undefined {
     const isShort = this.#isFarBelow(limits.cappedStepsMax, limits.cappedStepBytesMax);
-    return isShort || call.request.type === "effect" ? undefined : this.#refusalOf(call);
+    if (call.request.type === "effect") return undefined;
+    if (this.#hasLostOrder && !call.parent)
+      return Promise.resolve(
+        refusals.tooManyRequests(this.#allowances * limits.orderedRequestsMax),
+      );
+    return isShort ? undefined : this.#refusalOf(call);
   }
 
   /** A cheap upper bound, which counts a replayed call twice or more. It saves most attempts the exact count. */

@@ -110,12 +110,14 @@ export class StepRun {
     return this.#call({ type: "effect", name, isIdempotent }) as Promise<EffectVerdict>;
   }
 
-  /** Settles as a declared submit or a wait for its child does, and in the same order in every replay. */
-  inOrder<T>(request: Promise<T>, effect: string, method: string): Promise<T> {
+  /**
+   * Call this for each request that is made in a burst, with the arguments of `Track`. Resolves when the function may get
+   * the request's result, which is at the same position in every replay. Returns undefined if any position will do.
+   */
+  inOrder(request: Promise<unknown>, name: string | undefined, effect?: string) {
     const { status, requests } = this.#loop;
-    const { bursts, allowsForeignAwaits } = this.#host;
-    const isOrdered = bursts.current && !allowsForeignAwaits && !this.#isExempt && !status.isOver;
-    return isOrdered ? requests.add(request, effect, method) : request;
+    if (this.#host.allowsForeignAwaits || this.#isExempt || status.isOver) return undefined;
+    return requests.add(request, name, effect);
   }
 
   /**
@@ -156,12 +158,15 @@ export class StepRun {
 
   /** Call this before a checkpoint is saved. */
   noteCheckpoint(step: number): void {
-    this.#loop.recorder.noteCheckpoint(step, this.#loop.calls.currentStep);
+    const { recorder, calls, requests } = this.#loop;
+    recorder.noteCheckpoint(step, calls.currentStep);
+    if (!calls.currentStep) requests.atCheckpoint(step);
   }
 
   /** Call this when the function reads a checkpoint outside its steps. */
   resumeFrom(checkpoint: number): void {
     this.#loop.replay.resumeFrom(checkpoint);
+    this.#loop.requests.atCheckpoint(checkpoint);
   }
 
   // ── what its context reads ─────────────────────────────────────────────────────────────

@@ -88,6 +88,12 @@ test("a command waits for several children at once, and a detached job outlives 
   expect(detached?.childOf).toBeUndefined();
 });
 
+test.fails("the next attempt of a command finds the job that it has detached", async () => {
+  const script = "skein run --detach --name once --delay 1h -- true; [ $SKEIN_ATTEMPT = 2 ]";
+  await start("run --attempts 2 --backoff 1ms", script).code;
+  expect(await jobs("task:once")).toHaveLength(1);
+});
+
 test.each(["run", "map --input 1..1"])(
   "%s says once that its task is held, and continues after the command that it names",
   async (how) => {

@@ -4,6 +4,7 @@
 
 import { hash, randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { rankedBody } from "../../../core/flows/claims.ts";
 import type { SubmitRequest } from "../../../core/jobs/create.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
@@ -48,6 +49,9 @@ import { resolveHead } from "./named-head.ts";
 import { requireNewInScope } from "./app-scope.ts";
 import { identifyingBytes } from "./identifying-bytes.ts";
 
+/** A master of 0.11.0 would take a rank for another body. */
+const rankLevel = 12;
+
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
   readonly bearer: Bearer;
@@ -62,6 +66,8 @@ export interface Submission extends SubmitBody {
   /** As in `Parent`. A repeat need not match it either, because the children of earlier releases must still match. */
   readonly step?: string | undefined;
   readonly isClaimOnly?: boolean;
+  readonly rank?: number | undefined;
+  readonly receipt?: string | undefined;
 }
 
 export async function handleSubmit(context: ApiContext, call: Call<"submit">): Promise<JsonText> {
@@ -84,6 +90,8 @@ export async function handleSubmit(context: ApiContext, call: Call<"submit">): P
     ifClientGone,
     step,
     isClaimOnly: query.claimOnly !== undefined,
+    rank: query.rank,
+    receipt: query.receipt,
   };
   return submit(context, submission, (accepted) =>
     answerOf(context, accepted, ms > 0 ? { ms, response: reply.raw } : undefined),
@@ -283,10 +291,13 @@ function parentOf(
   const parent = { job, task, attempt, body, inherits, outlive, inheritsTenant, waits };
   return loop.peek((state) => {
     const spec = state.jobs.get(job)?.spec;
-    if (outlive || spec?.serves) return parent;
+    if (spec?.serves) return parent;
+    if (outlive) return { ...parent, receipt: submission.receipt };
+    const { rank } = submission;
     const step = spec?.code.kind === "command" ? outsideSteps : submission.step;
     return {
       ...parent,
+      body: rank === undefined || state.featureLevel < rankLevel ? body : rankedBody(rank, body),
       work: workOf(state, submission),
       step,
       isClaimOnly: submission.isClaimOnly,

@@ -7,11 +7,12 @@ import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { encodeValue } from "../../../values/encode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { receiptsName } from "../../../protocol/model/steps.ts";
+import type { Track } from "../../steps/bursts.ts";
 import { effectName } from "../../steps/effect-names.ts";
 import { hashInputs } from "../../steps/invoke-inputs.ts";
 import type { EffectVerdict } from "../../steps/step-call.ts";
 import { digestOf, Ranks } from "./call-keys.ts";
-import { declared, noteRejection, type EffectPorts, type Track } from "./tracking.ts";
+import { declared, noteRejection, type EffectPorts, trackOf } from "./tracking.ts";
 
 export interface ChildCall {
   readonly task: unknown;
@@ -26,8 +27,8 @@ export interface ChildIdentity {
   readonly task: string;
   /** It is the same for equal calls. Job histories keep a hash of it, so its derivation must not change. */
   readonly text: string;
-  /** The text does not cover the inputs of this map, which are not known until the map reads them. */
-  readonly isLazy: boolean;
+  /** A hash of the inputs. Undefined if they are not known until the submit reads them. */
+  readonly inputs: string | undefined;
 }
 
 /** Returns undefined for an invalid task, which the submit rejects. */
@@ -36,7 +37,7 @@ export function identityOfChild(call: ChildCall): ChildIdentity | undefined {
   if (!isStepName(name)) return undefined;
   const inputs = hashInputs(call, encodeValue);
   const options = hashInputs({ input: identifying(call.options), isMany: false }, encodeValue);
-  return { task: name, text: [name, inputs, options].join(), isLazy: call.isMany && !inputs };
+  return { task: name, text: [name, inputs, options].join(), inputs };
 }
 
 export interface DeclaredChild {
@@ -46,9 +47,6 @@ export interface DeclaredChild {
   readonly track: Track;
 }
 
-/** A replay makes these calls as often as the first run did, unlike the reads of a stream or of a job's state. */
-const orderedMethods = new Set(["submit", "result", "results", "outcome", "wait"]);
-
 export class ChildNames {
   readonly #ranks = new Ranks();
 
@@ -57,11 +55,7 @@ export class ChildNames {
     const digest = digestOf(`${effects.keyOf(receiptsName)},${text}`);
     const ranked = digestOf(`${digest}#${this.#ranks.next(digest)}`);
     const name = effectName("child", task, ranked);
-    return {
-      verdict: declared(effects, name, true),
-      track: (call, method = "") =>
-        effects.track(orderedMethods.has(method) ? effects.inOrder(call, name, method) : call),
-    };
+    return { verdict: declared(effects, name, true), track: trackOf(name, effects.track, name) };
   }
 }
 

@@ -1,29 +1,42 @@
 // Makes a repeated `detached` submit return its earlier job (F3). That job is not a child, so the leader cannot match it.
-// Its id is kept among the task's receipts instead.
+// The submit carries a key instead, which the leader adds to the task's receipts in the commit that creates the job.
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { encodeValue } from "../../../values/encode.ts";
-import { hashInputs } from "../../steps/invoke-inputs.ts";
+import { referenceMark } from "../../../values/inspect.ts";
+import { isEager } from "../../steps/invoke-inputs.ts";
 import { digestOf } from "./call-keys.ts";
 import type { ChildCall, ChildIdentity } from "./child-names.ts";
 import { callingTask, load, type Skein } from "./slot-sdk.ts";
 import { TaskProducer } from "./task-producer.ts";
 
-type Submit = (skein: Skein) => unknown;
+/** `submit` resolves to a handle. */
+type SubmitOnce = (skein: Skein, submit: (receipt?: string) => unknown) => Promise<unknown>;
 
-/** Call this when the task makes the call. `submit` resolves to a handle. Any other call is returned unchanged. */
-export function onceIfDetached(call: ChildCall, identity: ChildIdentity, submit: Submit): Submit {
-  const { detached, unique, after, onJob } = Object(call.options);
+/** Call this when the task makes the call. Returns undefined unless it creates a detached job. */
+export function onceIfDetached(call: ChildCall, identity: ChildIdentity): SubmitOnce | undefined {
+  const { detached, unique, after, key, onJob } = Object(call.options);
   const producer = detached && !call.isAwaited ? callingTask() : undefined;
-  if (!(producer instanceof TaskProducer)) return submit;
+  if (!(producer instanceof TaskProducer)) return undefined;
   const dependencies = [after ?? []].flat().map((job) => Object(job).id ?? job);
-  const text = JSON.stringify([identity.text, unique, dependencies]);
-  const once = producer.detachedJob(text, exactInputOf(call));
-  return async (skein) => {
+  const exactInput = exactInputOf(call);
+  const once = producer.detachedJob(
+    JSON.stringify([identity.text, unique, dependencies]),
+    exactInput,
+  );
+  return async (skein, submit) => {
     let handle: unknown;
     const id = await once({
-      submit: async (): Promise<string> => Object((handle = await submit(skein))).id,
-      isCancelled: (job) => isCancelled(skein, job),
+      submit: async (receipt): Promise<string> => Object((handle = await submit(receipt))).id,
+      async mayReuse(job) {
+        const view = await viewOf(skein, job);
+        const isWhole = !view?.open && !view?.incomplete;
+        if (isWhole && view?.state === "cancelled") return false;
+        if (isWhole && exactInput !== undefined) return true;
+        // With a key, the leader compares the inputs.
+        if (key !== undefined) return false;
+        throw unknownInputs(job, isWhole);
+      },
     });
     if (handle) return handle;
     const { JobHandle, TaskHandle } = await load.attemptClient();
@@ -37,23 +50,37 @@ export function onceIfDetached(call: ChildCall, identity: ChildIdentity, submit:
  * A child's identity ignores parts of its input, such as the contents of a directory. Here nothing else verifies a match,
  * and a false one would skip a job. Returns undefined if the input is not known before it is sent.
  */
-function exactInputOf(call: ChildCall): string | undefined {
-  if (hashInputs(call, encodeValue) === undefined) return undefined;
-  // `hashInputs` has iterated over them.
-  const inputs = call.isMany ? (call.input as Iterable<unknown>) : [call.input];
+function exactInputOf({ input, isMany }: ChildCall): string | undefined {
+  const inputs = isMany && !(referenceMark in Object(input)) ? input : [input];
+  if (!isEager(inputs)) return undefined;
+  const references: unknown[] = [];
+  const options = { onReference: (job: string, task?: number) => references.push([job, task]) };
   try {
-    return digestOf(Array.from(inputs, (one) => digestOf(encodeValue(one ?? null))).join());
+    const digests = Array.from(inputs, (one) => digestOf(encodeValue(one ?? null, options)));
+    return digestOf(JSON.stringify([digests, references]));
   } catch {
-    // The submit reports an invalid input.
+    // It has a promise, or the submit reports it as invalid.
     return undefined;
   }
 }
 
-async function isCancelled({ client }: Skein, job: string): Promise<boolean> {
+/** Resolves to undefined if the job is no longer retained. */
+async function viewOf({ client }: Skein, job: string) {
   try {
-    return (await client.job(job)).state === "cancelled";
+    return await client.job(job);
   } catch (error) {
-    if (error instanceof SkeinError && error.code === "not_found") return false;
+    if (error instanceof SkeinError && error.code === "not_found") return undefined;
     throw error;
   }
+}
+
+/** A new job could repeat work, and the earlier one could lack some. The error is final, because a retry would repeat it. */
+function unknownInputs(job: string, isWhole: boolean): SkeinError {
+  const why = isWhole
+    ? "Inputs from an iterator or a promise cannot be compared with those of that job."
+    : "That job has not received all of its inputs, and may have run some.";
+  const message = `An earlier try of this task has already submitted this detached job, as ${job}. ${why}`;
+  const hint =
+    "Submit it with a key, so that the cluster compares the inputs, or as a child. To submit everything again, retry this job with --from-start.";
+  return Object.assign(new SkeinError("conflict", message, { hint }), { final: true });
 }

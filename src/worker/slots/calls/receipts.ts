@@ -1,24 +1,25 @@
 // Keeps the answers to a task's enqueues among its step records, so that a repeat needs no request (I24). The derived
 // id of a job is not enough, because it is freed when that job expires, is deleted, or loses the id to `reuseId`.
 //
-// - Receipts are piggybacked on step requests. A separate request is sent only by an attempt that fails or halts, and
-//   for the receipt of a detached submit.
+// - Receipts are piggybacked on step requests. A separate request is sent only by an attempt that fails or halts.
+// - The leader itself records the receipt of a detached submit.
 // - A step that has finished is not repeated, so its receipts are never recorded.
 // - If a receipt is lost in a crash or exceeds the limit, only the job's id protects against a duplicate.
 
 import { clearTimeout, setTimeout } from "node:timers";
 import { limits } from "../../../protocol/limits.ts";
-import { outsideSteps, receiptsName, type StepAsk } from "../../../protocol/model/steps.ts";
+import {
+  outsideSteps,
+  receiptKeyChars as keyChars,
+  receiptsName,
+  type StepAsk,
+} from "../../../protocol/model/steps.ts";
 import type { StepAnswer, StepPort, StepRequest } from "../../steps/step-port.ts";
 
-/** With 64 bits, a task would need billions of enqueues to confuse two of them. */
-const keyChars = 16;
 /** The attempt's outcome waits for its last receipts, so they do not wait out an outage. */
 const flushMs = 2_000;
 /** The placeholder step name for receipts that count only once the function has continued past them. */
 const provisional = "..";
-/** The placeholder for receipts that get a request of their own. No step has an empty name. */
-const urgent = "";
 
 export class Receipts {
   readonly #send: StepPort["exchange"];
@@ -33,8 +34,6 @@ export class Receipts {
   #requests = 0;
   #writing: Promise<unknown> | undefined;
   #flushing: Promise<unknown> | undefined;
-  /** The write that will take the next urgent receipts. */
-  #urging: Promise<unknown> | undefined;
 
   constructor(send: StepPort["exchange"]) {
     this.#send = send;
@@ -61,7 +60,7 @@ export class Receipts {
     if (bytes > limits.inlineBytesMax || this.#bytes + bytes > limits.enqueueReceiptBytesMax)
       return;
     this.#bytes += bytes;
-    this.#answers.set(key.slice(0, keyChars), answer);
+    this.remember(key, answer);
     const lines = this.#unsent.get(step);
     if (lines) lines.push(line);
     else this.#unsent.set(step, [line]);
@@ -72,14 +71,9 @@ export class Receipts {
     this.add(provisional, key, answer);
   }
 
-  /** Resolves when the receipt is recorded, or cannot be. Concurrent calls share a request. */
-  async addNow(key: string, answer: string): Promise<void> {
-    this.add(urgent, key, answer);
-    if (!this.#unsent.has(urgent)) return;
-    await (this.#urging ??= this.#writeAlone(() => {
-      this.#urging = undefined;
-      return this.#take(urgent);
-    }));
+  /** For a receipt that the leader has recorded. */
+  remember(key: string, answer: string): void {
+    this.#answers.set(key.slice(0, keyChars), answer);
   }
 
   /** Sends a request of the steps. */
@@ -100,7 +94,7 @@ export class Receipts {
     if (end === "failure") this.#unsent.delete(provisional);
     if (this.#unsent.size === 0) return undefined;
     const lines = [...this.#unsent.keys()].flatMap((step) => this.#take(step));
-    const flushing = this.#writeAlone(() => lines);
+    const flushing = this.#writeAlone(lines);
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, flushMs);
       void flushing.then(() => resolve(clearTimeout(timer)));
@@ -108,12 +102,9 @@ export class Receipts {
   }
 
   /** Never rejects, because the outcome of the attempt does not depend on its receipts. */
-  #writeAlone(linesOf: () => string[]): Promise<unknown> {
-    const write = async () => {
-      const add = asksOf(linesOf());
-      const request = { after: Number.MAX_SAFE_INTEGER, version: 2, add } as const;
-      if (add.length > 0) await this.#send({ ...request, request: ++this.#requests });
-    };
+  #writeAlone(lines: readonly string[]): Promise<unknown> {
+    const request = { after: Number.MAX_SAFE_INTEGER, version: 2, add: asksOf(lines) } as const;
+    const write = () => this.#send({ ...request, request: ++this.#requests });
     const earlier = Promise.allSettled([this.#writing, this.#flushing]);
     return (this.#flushing = earlier.then(write).catch(() => {}));
   }

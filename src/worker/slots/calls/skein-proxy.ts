@@ -6,14 +6,19 @@ import { checkMethods } from "../../../options/checker/check-call.ts";
 import { capture, captureInputs } from "../../../values/capture.ts";
 import { attemptSignatures, putSource } from "../../../options/context-signatures.ts";
 import { removedMembers } from "../../../options/checker/removed-names.ts";
+import type { Track } from "../../steps/bursts.ts";
 import { lazyProxy, type AtOnce } from "../common/lazy-proxy.ts";
 import type { ChildCall } from "./child-names.ts";
 import { namedCallsBy } from "./named-proxies.ts";
 import { allOutputs, checkedClient, namedCalls, skeinSignatures } from "./slot-sdk.ts";
 import type { JobHandle, Skein } from "./slot-sdk.ts";
-import { type Track, trackCall, trackDeeply } from "./tracking.ts";
+import { trackCall, trackDeeply, trackOf } from "./tracking.ts";
 
 type Use = <Result>(act: (skein: Skein) => Result) => Promise<Awaited<Result>>;
+type TrackedUse = <Result>(
+  act: (skein: Skein) => Result,
+  method: string,
+) => Promise<Awaited<Result>>;
 
 export interface SkeinPorts {
   readonly files: {
@@ -43,14 +48,18 @@ const ownSignatures = {
 
 export function skeinProxy(ports: SkeinPorts): Skein {
   const { files, track, submit } = ports;
-  const use: Use = (act) => trackDeeply(ports.use(act), track);
-  const whileRunning = <T>(act: () => Promise<T>) => trackCall(ports.whileRunning(act), track);
+  const useOf = (subject: string): TrackedUse => {
+    const own = trackOf(subject, track);
+    return (act, method) => trackDeeply(own, () => ports.use(act), method);
+  };
+  const whileRunning = <T>(name: string, act: () => Promise<T>) =>
+    trackCall(track, () => ports.whileRunning(act), name);
   const put: Skein["put"] = (source, options) =>
-    whileRunning(() => files.put(capture(source), capture(options)));
+    whileRunning("put", () => files.put(capture(source), capture(options)));
   const close = async () => {};
   const own: AtOnce<Skein> & Partial<Skein> = {
-    client: clientProxy(use),
-    job: (id) => handleProxy(id, use),
+    client: clientProxy(useOf("client")),
+    job: (id) => handleProxy(id, useOf(id)),
     // A producer tracks its own calls.
     [namedCalls]: namedCallsBy((act) => ports.use((skein) => act(skein[namedCalls]))),
     map: (task, inputs, given) => {
@@ -75,16 +84,16 @@ export function skeinProxy(ports: SkeinPorts): Skein {
     },
     ...(!ports.isReplica && { put }),
     // The type of a kept value is not checked.
-    kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
+    kept: <Value>(name: string) => whileRunning("kept", () => files.kept(name) as Promise<Value>),
     close,
     [Symbol.asyncDispose]: close,
   };
   Object.defineProperties(own, removedMembers("skein"));
   // The connection checks the calls that are passed on unchanged.
-  return lazyProxy<Skein>(checkMethods(own, ownSignatures), {}, use);
+  return lazyProxy<Skein>(checkMethods(own, ownSignatures), {}, useOf("skein"));
 }
 
-function clientProxy(use: Use): Skein["client"] {
+function clientProxy(use: TrackedUse): Skein["client"] {
   return lazyProxy<Skein["client"]>(
     // Idempotency keys are scoped to the slot, so this client has no id of its own.
     { clientId: "", hasPass: true },
@@ -100,14 +109,14 @@ function clientProxy(use: Use): Skein["client"] {
       namedStream: true,
       followJobs: true,
     },
-    (act) => use(({ client }) => act(checkedClient(client))),
+    (act, method) => use(({ client }) => act(checkedClient(client)), method),
   );
 }
 
-function handleProxy<Output>(id: string, use: Use): JobHandle<Output> {
+function handleProxy<Output>(id: string, use: TrackedUse): JobHandle<Output> {
   return lazyProxy<JobHandle<Output>>(
     { id, isNew: false, outputs: allOutputs(id) },
     { outcomes: true, resultsInOrder: true, progress: true, logs: true, stream: true },
-    (act) => use((skein) => act(skein.job(id))),
+    (act, method) => use((skein) => act(skein.job(id)), method),
   );
 }

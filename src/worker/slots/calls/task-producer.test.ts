@@ -31,7 +31,7 @@ test("an attempt records recordedEnqueuesMax enqueues, and a further one keeps i
       receipts: newReceipts(),
       step: () => undefined,
       keyOf: (step) => step,
-      track: (call) => call,
+      track: (start) => start(),
       delayEnd: (call) => call,
       declare: () => void recorded++,
       failed() {},

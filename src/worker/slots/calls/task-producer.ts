@@ -19,7 +19,7 @@ import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { KeySource } from "../../../protocol/model.ts";
-import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
+import { outsideSteps, receiptKeyChars, receiptsName } from "../../../protocol/model/steps.ts";
 import { effectName } from "../../steps/effect-names.ts";
 import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
@@ -27,9 +27,9 @@ import { Removals } from "./removals.ts";
 import { sentBy } from "./sender.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
 import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls, SenderFields } from "./slot-sdk.ts";
-import { declared, type EffectPorts, type Track, trackCall, trackStream } from "./tracking.ts";
+import { declared, type EffectPorts, trackCall, trackDeeply, trackOf } from "./tracking.ts";
 
-export interface ProducingAttempt extends Omit<EffectPorts, "inOrder"> {
+export interface ProducingAttempt extends EffectPorts {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
   /** Whether the attempt runs a batch, whose keys change when an input leaves it or joins another. */
@@ -42,7 +42,7 @@ export interface ProducingAttempt extends Omit<EffectPorts, "inOrder"> {
   /** Returns the same object for all code that one try of a step has started. */
   readonly step: () => { readonly name: string } | undefined;
   /** Keeps the attempt from succeeding or halting until the change is made. */
-  readonly delayEnd: Track;
+  readonly delayEnd: <T>(change: Promise<T>) => Promise<T>;
 }
 
 /** If the job's tenant comes from its input, the leader says from which field. */
@@ -52,9 +52,10 @@ type Receipt = Answer & { readonly tenant?: string | undefined };
 type Send = (jobs: readonly JobToEnqueue[]) => Promise<readonly Enqueued[]>;
 
 interface DetachedJob {
-  /** Resolves to the id of the new job. */
-  readonly submit: () => Promise<string>;
-  readonly isCancelled: (id: string) => Promise<boolean>;
+  /** Resolves to the id of the new job. The leader records that under the key `receipt`. */
+  readonly submit: (receipt: string) => Promise<string>;
+  /** Whether the job of an earlier try can be returned instead. */
+  readonly mayReuse: (id: string) => Promise<boolean>;
 }
 
 /** One try of a step, or the code outside steps. */
@@ -100,24 +101,24 @@ export class TaskProducer {
     const calls = sentBy(this.sender, plain);
     const sendOne: Send = (jobs) =>
       Promise.all(jobs.map(({ task, input, ...options }) => calls.enqueue(task, input, options)));
-    const enqueue: NamedCalls["enqueue"] = async (task, input, options) => {
-      const [answer] = await this.#enqueue([{ ...options, task, input }], sendOne, options?.signal);
-      // There is an answer for each job.
-      return answer as Enqueued;
-    };
     return {
-      enqueue: (...given) => this.track(enqueue(...given)),
+      enqueue: (task, input, options) => {
+        const jobs = [{ ...options, task, input }];
+        // There is an answer for each job.
+        return this.#enqueue(jobs, sendOne, options?.signal, ([answer]) => answer as Enqueued);
+      },
       enqueueMany: (jobs, options) => {
         const send: Send = (some) => calls.enqueueMany(some, options);
-        return this.track(this.#enqueue(jobs, send, options?.signal));
+        return this.#enqueue(jobs, send, options?.signal, (answers) => answers);
       },
       job: (task, id) => this.#handle(calls.job(task, id)),
       [sendNamed]: (request, ...rest) => {
         const send = () => calls[sendNamed](request, ...rest);
         const { method, path, body } = request;
-        if (method === "GET") return this.track(send());
         // A wait depends on the clock, so it differs in a replay.
-        const identity = [method, path.replace(/\?wait=\d+$/, ""), body];
+        const route = path.replace(/\?wait=\d+$/, "");
+        if (method === "GET") return trackCall(this.#attempt.track, send, route);
+        const identity = [method, route, body];
         return this.#change(identity, () => this.#removals.ofRequest(request, send()));
       },
     };
@@ -125,7 +126,7 @@ export class TaskProducer {
 
   /** Lets a workflow continue after this call. */
   track<T>(call: Promise<T>): Promise<T> {
-    return trackCall(call, this.#attempt.track);
+    return trackCall(this.#attempt.track, () => call, "jobs");
   }
 
   /** A try that resumes from a checkpoint skips the enqueues before it, so the ranks start over there. */
@@ -159,10 +160,27 @@ export class TaskProducer {
 
   // ── enqueues ───────────────────────────────────────────────────────────────────────────
 
-  async #enqueue(
+  #enqueue<Result>(
     list: Iterable<JobToEnqueue>,
     send: Send,
     signal: AbortSignal | undefined,
+    resultOf: (answers: Enqueued[]) => Result,
+  ): Promise<Result> {
+    let effect: string | undefined;
+    const sending = this.#declareAndSend(list, send, signal, (name) => (effect = name));
+    return trackCall(
+      this.#attempt.track,
+      () => sending.then(resultOf),
+      effect ?? "enqueue",
+      effect,
+    );
+  }
+
+  async #declareAndSend(
+    list: Iterable<JobToEnqueue>,
+    send: Send,
+    signal: AbortSignal | undefined,
+    onDeclared: (name: string) => void,
   ): Promise<Enqueued[]> {
     const jobs = Array.from(checkList(list), capture);
     if (this.#attempt.isBatch && jobs.some(({ id }) => id === undefined)) throw unnamedInBatch();
@@ -178,7 +196,12 @@ export class TaskProducer {
       return { index, job, digest: digests[index] ?? "", key: keys[index] ?? "" };
     });
     const isIdempotent = jobs.every(({ id, reuseId }) => id !== undefined && !reuseId);
-    const declaring = name === undefined ? undefined : this.#declare(name, isIdempotent);
+    const isDeclared =
+      name !== undefined &&
+      !this.#thrown.has(name) &&
+      ++this.#declared <= limits.recordedEnqueuesMax;
+    if (isDeclared) onDeclared(name);
+    const declaring = isDeclared ? declared(this.#attempt, name, isIdempotent) : undefined;
     try {
       const verdict = declaring && (await declaring);
       if (verdict && "skipped" in verdict) return members.map(skippedAnswer);
@@ -199,11 +222,6 @@ export class TaskProducer {
       );
       throw error;
     }
-  }
-
-  #declare(name: string, isIdempotent: boolean) {
-    if (this.#thrown.has(name) || ++this.#declared > limits.recordedEnqueuesMax) return undefined;
-    return declared(this.#attempt, name, isIdempotent);
   }
 
   async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
@@ -297,23 +315,24 @@ export class TaskProducer {
 
   /**
    * Call this when the task makes a detached submit. The returned function resolves to the id of its job. A replay gets
-   * the same job in any case. A retry gets it only if `exactInput` is known and equal, and the job was not cancelled.
+   * the same job in any case. A retry gets it only if `exactInput` is equal, and `mayReuse` agrees.
    */
-  detachedJob(identity: string, exactInput: string | undefined) {
-    const { receipts, isRepeat, delayEnd } = this.#attempt;
+  detachedJob(identity: string, exactInput = "lazy") {
+    const { receipts, isRepeat, seedsJobs, delayEnd } = this.#attempt;
     const scope = this.#scope();
     const keys = this.#keysOf(scope);
     const next = (text: string) => keys.next(keys.digestOf(`detached ${text}`));
     const ofReplay = scope.step === outsideSteps ? next(identity) : undefined;
-    const ofRetry = exactInput && next(identity + exactInput);
-    const findOrSubmit = async ({ submit, isCancelled }: DetachedJob) => {
-      if (!ofRetry) return submit();
-      if (isRepeat) await this.#readReceipts();
+    const ofRetry = next(identity + exactInput);
+    const findOrSubmit = async ({ submit, mayReuse }: DetachedJob) => {
+      // Unlike an enqueued job, this one has no derived id that would protect it if the read failed.
+      if (isRepeat) await receipts.read();
       const earlier = receipts.find(ofRetry);
-      if (earlier !== undefined && !(await isCancelled(earlier))) return earlier;
-      const id = await submit();
-      // Unlike an enqueued job, this one has no derived id that would protect it after a crash.
-      await receipts.addNow(ofRetry, id);
+      if (earlier !== undefined && (await mayReuse(earlier))) return earlier;
+      const id = await submit(ofRetry.slice(0, receiptKeyChars));
+      // A master of 0.11.0 records nothing.
+      if (seedsJobs) receipts.remember(ofRetry, id);
+      else receipts.add(scope.step, ofRetry, id);
       return id;
     };
     return (job: DetachedJob): Promise<string> =>
@@ -323,12 +342,13 @@ export class TaskProducer {
   #handle(job: JobCalls): JobCalls {
     const { task, id } = job;
     const change = <T>(what: string, act: () => Promise<T>) => this.#change([what, task, id], act);
+    const track = trackOf(`${task}/${id}`, this.#attempt.track);
     return {
       task,
       id,
-      view: (...given) => this.track(job.view(...given)),
-      result: (...given) => this.track(job.result(...given)),
-      stream: (...given) => trackStream(job.stream(...given), this.#attempt.track),
+      view: (...given) => trackCall(track, () => job.view(...given), "view"),
+      result: (...given) => trackCall(track, () => job.result(...given), "result"),
+      stream: (...given) => trackDeeply(track, () => job.stream(...given), "stream"),
       cancel: (...given) => change("cancel", () => this.#removals.ofJob(job.cancel(...given))),
       delete: (...given) => change("delete", () => this.#removals.ofJob(job.delete(...given))),
       retry: (...given) => change("retry", () => job.retry(...given)),
@@ -348,7 +368,8 @@ export class TaskProducer {
     if (scope.step !== outsideSteps) return act();
     const keys = this.#keysOf(scope);
     const key = keys.next(keys.digestOf(`change ${JSON.stringify(identity)}`));
-    return this.track(this.#attempt.delayEnd(this.#changeOnce(key, act)));
+    const { track, delayEnd } = this.#attempt;
+    return trackCall(track, () => delayEnd(this.#changeOnce(key, act)), key);
   }
 
   async #changeOnce<T>(key: string, act: () => Promise<T>): Promise<T> {

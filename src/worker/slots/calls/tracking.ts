@@ -3,11 +3,9 @@
 
 import { isProxy } from "node:util/types";
 import { handledIf } from "../../../lib/handled.ts";
+import type { Track } from "../../steps/bursts.ts";
 import type { EffectVerdict } from "../../steps/step-call.ts";
 import { isOfEndedAttempt } from "./attempt-over.ts";
-
-/** Settles as the call does. Call it before the function yields to the event loop. Only a child's calls name their method. */
-export type Track = <T>(call: Promise<T>, method?: string) => Promise<T>;
 
 /** What an attempt's submits and enqueues need of its steps. */
 export interface EffectPorts {
@@ -16,14 +14,15 @@ export interface EffectPorts {
   readonly keyOf: (step: string) => string;
   /** Puts an effect into the history of a workflow. It must not begin until the returned promise resolves. */
   readonly declare: (name: string, isIdempotent: boolean) => Promise<EffectVerdict> | undefined;
-  /** As `StepRun.inOrder`. */
-  readonly inOrder: <T>(request: Promise<T>, effect: string, method: string) => Promise<T>;
   /** Call this when a declared effect throws. */
   readonly failed: (name: string, error: unknown) => void;
 }
 
 /** The errors with which the steps have rejected effects. The attempt fails with such an error anyway. */
 const rejections = new WeakSet<object>();
+
+/** These streams have the same items in every replay, unlike those of a job's progress or the chunks of a log. */
+const repeatableStreams = new Set(["outcomes", "results", "resultsInOrder", "stream"]);
 
 export function declared(
   { declare }: Pick<EffectPorts, "declare">,
@@ -38,28 +37,42 @@ export function noteRejection(declaring: Promise<EffectVerdict> | undefined) {
   return declaring;
 }
 
+/** For the calls about one subject, such as a job. */
+export function trackOf(subject: string, track: Track, effect?: string): Track {
+  return (start, name) => track(start, name && `${subject}.${name}`, effect);
+}
+
 /** A call that the task has not awaited yet must not end the process only because its attempt is ending. */
-export function trackCall<T>(call: Promise<T>, track: Track, method?: string): Promise<T> {
-  return handledIf(
-    track(call, method),
-    (error) => isOfEndedAttempt(error) || rejections.has(Object(error)),
-  );
+export function trackCall<T>(track: Track, ...[start, name, effect]: Request<T>): T {
+  const result = track(start, name, effect);
+  if (result instanceof Promise)
+    // It has the type of `result`.
+    return handledIf(
+      result,
+      (error) => isOfEndedAttempt(error) || rejections.has(Object(error)),
+    ) as T;
+  return result;
 }
 
-/** Also tracks the calls of the handle or the stream that the call resolves to. */
-export function trackDeeply<T>(call: Promise<T>, track: Track, method?: string): Promise<T> {
-  return trackCall(
-    call.then((value) => withTracking(value, track)),
-    track,
-    method,
-  );
+type Request<T> = [start: () => T, name: string | undefined, effect?: string | undefined];
+
+/** Also tracks the calls of the handle or the stream that the method returns or resolves to. */
+export function trackDeeply<T>(track: Track, start: () => T, method: string): T {
+  const tracked = <Value>(value: Value) => withTracking(value, track, method);
+  const request = () => {
+    const result = start();
+    // It resolves to the same value.
+    return result instanceof Promise ? (result.then(tracked) as T) : tracked(result);
+  };
+  return trackCall(track, request, method);
 }
 
-export function trackStream<Items extends AsyncGenerator>(items: Items, track: Track): Items {
+function trackStream<Items extends AsyncGenerator>(items: Items, track: Track, method: string) {
   const [next, close] = [items.next.bind(items), items.return.bind(items)];
+  const name = repeatableStreams.has(method) ? `${method}.item` : undefined;
   return Object.assign(items, {
-    next: () => trackCall(next(), track),
-    return: (value: unknown) => trackCall(close(value), track),
+    next: () => trackCall(track, next, name),
+    return: (value: unknown) => trackCall(track, () => close(value), `${method}.return`),
   });
 }
 
@@ -67,13 +80,13 @@ const handleTracks = new WeakMap<object, Track>();
 const trackingPrototypes = new WeakMap<object, object>();
 
 /** Returns the same value. If it is a handle or a stream, its calls are tracked from now on. */
-export function withTracking<T>(value: T, track: Track): T {
+function withTracking<T>(value: T, track: Track, method: string): T {
   // A result that could not be stored throws when it is inspected.
   if (typeof value !== "object" || value === null || isProxy(value)) return value;
-  if (isStream(value)) return trackStream(value, track);
+  if (isStream(value)) return trackStream(value, track, method);
   if (!isHandle(value) || handleTracks.has(value)) return value;
   handleTracks.set(value, track);
-  withTracking(Reflect.get(value, "job"), track);
+  withTracking(Reflect.get(value, "job"), track, method);
   // A proxy would lack the handle's private fields, and a parent may have thousands of handles.
   return Object.setPrototypeOf(value, trackingPrototype(Object.getPrototypeOf(value)));
 }
@@ -99,26 +112,12 @@ function trackingPrototype(original: object): object {
   )) {
     if (typeof method !== "function" || name === "constructor") continue;
     const value = function (this: object, ...given: unknown[]): unknown {
-      const track = isInMethod ? undefined : handleTracks.get(this);
-      if (!track) return method.apply(this, given);
-      const result = inMethod((): unknown => method.apply(this, given));
-      if (result instanceof Promise) return trackDeeply(result, track, name);
-      return withTracking(result, track);
+      const track = handleTracks.get(this);
+      const start = (): unknown => method.apply(this, given);
+      return track ? trackDeeply(track, start, name) : start();
     };
     Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
   }
   trackingPrototypes.set(original, prototype);
   return prototype;
-}
-
-/** A method of a handle may call another one, which must not count as a second request. */
-let isInMethod = false;
-
-function inMethod<T>(act: () => T): T {
-  isInMethod = true;
-  try {
-    return act();
-  } finally {
-    isInMethod = false;
-  }
 }

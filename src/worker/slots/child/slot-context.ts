@@ -28,10 +28,12 @@ import {
   type AttemptHost,
   boundTo,
   type ContextHandle,
+  effectsOf,
   isLastAttempt,
   isLeftBehind,
   type RunnerAttempt,
   skeinOf,
+  trackRequest,
   warn,
 } from "./slot-attempt.ts";
 import { isOld, judgeOldCall } from "./old-bundles.ts";
@@ -178,7 +180,7 @@ export class SlotTaskContext {
   get gang(): SlotGang {
     if (this.#attempt.member) this.#attempt.canSeeAbort = true;
     const gang = this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
-    return SlotGang.tracked(gang, this.#bursts);
+    return SlotGang.tracked(gang, effectsOf(this.#attempt).track);
   }
 
   get skein(): SlotSkein["skein"] {
@@ -204,7 +206,7 @@ export class SlotTaskContext {
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
     return (source, options) =>
-      this.#withFiles((files) => files.put(capture(source), capture(options)));
+      this.#withFiles("put", (files) => files.put(capture(source), capture(options)));
   }
 
   get emit(): (value: unknown) => void {
@@ -294,10 +296,10 @@ export class SlotTaskContext {
   }
 
   /** Code that a suspended attempt left running must not act on behalf of the next attempt. */
-  #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
+  #withFiles<T>(name: string, act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
     if (!isLeftBehind(this.#runner, attempt))
-      return handledIfOver(this.#bursts.track(act(this.#runner.filesOf(attempt))));
+      return handledIfOver(trackRequest(attempt, () => act(this.#runner.filesOf(attempt)), name));
     attempt.abandoned?.acted();
     return never();
   }
@@ -309,7 +311,8 @@ export class SlotTaskContext {
       SlotTaskContext.stepsOf(this).noteCheckpoint(step);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
-    return (step, value) => handledIfOver(this.#bursts.track(save(step, value)));
+    return (step, value) =>
+      handledIfOver(trackRequest(this.#attempt, () => save(step, value), "checkpoint"));
   }
 
   get lastCheckpoint(): SlotSkein["saved"] {
@@ -319,12 +322,12 @@ export class SlotTaskContext {
       if (saved && maySkipCalls) SlotTaskContext.stepsOf(this).resumeFrom(saved.step);
       return saved;
     };
-    return () =>
-      handledIfOver(this.#bursts.track(producerOf(this.#runner, this.#attempt).resuming(read())));
+    const resume = () => producerOf(this.#runner, this.#attempt).resuming(read());
+    return () => handledIfOver(trackRequest(this.#attempt, resume, "lastCheckpoint"));
   }
 
   get kept(): (name: string) => Promise<unknown> {
-    return (name) => this.#withFiles((files) => files.kept(name));
+    return (name) => this.#withFiles("kept", (files) => files.kept(name));
   }
 }
 

@@ -9,6 +9,7 @@ import { handledIf } from "../../../lib/handled.ts";
 import { decodeValue } from "../../../values/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import type { Track } from "../../steps/bursts.ts";
 import type { Answers, Question, Refusal, SlotAnswer } from "../common/file-questions.ts";
 import type { FromSlot, SlotAbort } from "../common/wire.ts";
 import type { Asker } from "./file-io.ts";
@@ -17,7 +18,6 @@ interface AskingAttempt {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
   canSeeAbort?: boolean;
-  readonly bursts?: { track<T>(request: Promise<T>): Promise<T> } | undefined;
   readonly steps?: { readonly isHalted: boolean };
   readonly abandoned?: { acted(): void } | undefined;
 }
@@ -53,17 +53,20 @@ const noAttempt: AskingAttempt = { seq: 0, abort: undefined };
 
 export class SlotFiles implements FileAccess, Asker {
   readonly #host: FilesHost;
+  readonly #track: Track;
   readonly #pending = new Map<number, Pending>();
   /** The hashes of the files that each attempt has put. */
   readonly #puts = new WeakMap<object, Set<string>>();
   #lastId = 0;
 
-  constructor(host: FilesHost) {
+  /** `track` is for the running attempt. */
+  constructor(host: FilesHost, track: Track = (start) => start()) {
     this.#host = host;
+    this.#track = track;
   }
 
   readonly #wrapRead: ReadWrapper = (read) => {
-    const tracked = this.#host.running?.bursts?.track(read) ?? read;
+    const tracked = this.#track(read, "file");
     if (this.#host.scope.folder !== undefined) return tracked;
     // In an application, the end of an attempt must not become an unhandled rejection.
     return handledIf(tracked, (error) => error instanceof Unanswered);
@@ -212,7 +215,7 @@ export class SlotFiles implements FileAccess, Asker {
  * Keeps an unawaited read that fails with its attempt from crashing an application. A slot's own process has a handler
  * for that. The classes stay as they are, because every bundle contains them.
  */
-type ReadWrapper = <T>(read: Promise<T>) => Promise<T>;
+type ReadWrapper = <T>(read: () => Promise<T>) => Promise<T>;
 
 /** Passes the promise of each read through `wrap`, also for slices. */
 function wrapReads(file: StoredFile | FileSlice, wrap: ReadWrapper): void {
@@ -220,11 +223,11 @@ function wrapReads(file: StoredFile | FileSlice, wrap: ReadWrapper): void {
     Object.defineProperty(file, name, { value, writable: true, configurable: true });
   for (const name of ["bytes", "arrayBuffer", "text", "save"] as const) {
     const read: (path: string) => Promise<unknown> = file[name].bind(file);
-    define(name, (path: string) => wrap(read(path)));
+    define(name, (path: string) => wrap(() => read(path)));
   }
   if (file instanceof StoredFile) {
     const path = file.path.bind(file);
-    define("path", () => wrap(path()));
+    define("path", () => wrap(path));
   }
   const slice = file.slice.bind(file);
   define("slice", (from?: number, to?: number) => {

@@ -12,7 +12,7 @@ import { performance } from "node:perf_hooks";
 import { measuredFromMs } from "../../../protocol/compute/advice.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
-import { abortRunning, unstartedJson } from "./slot-attempt.ts";
+import { abortRunning, unstartedJson, trackRequest } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { processScope } from "./process-scope.ts";
 import { SlotFiles } from "./slot-files.ts";
@@ -53,7 +53,7 @@ export interface RunnerOptions {
 export class Runner implements AttemptHost {
   readonly scope = processScope;
   readonly outbox: SlotOutbox;
-  readonly files: SlotFiles = new SlotFiles(this);
+  readonly files: SlotFiles = new SlotFiles(this, (...read) => trackRequest(this.running, ...read));
   readonly abandoned = new AbandonedFunctions((message) => this.outbox.send(message));
   isDraining = false;
   readonly #rows: RowBuffer;

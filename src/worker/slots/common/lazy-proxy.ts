@@ -24,10 +24,10 @@ export type AtOnce<T> = {
 export function lazyProxy<T extends object>(
   own: AtOnce<T> & Partial<T>,
   streams: Streams<T>,
-  use: <Result>(act: (real: T) => Result) => Promise<Awaited<Result>>,
+  use: <Result>(act: (real: T) => Result, method: string) => Promise<Awaited<Result>>,
 ): T {
   const call = (name: string, values: unknown[]) =>
-    use((real) => (Reflect.get(real, name) as Method).apply(real, values));
+    use((real) => (Reflect.get(real, name) as Method).apply(real, values), name);
   const stream = (name: string, values: unknown[]) =>
     delegating(() => call(name, values) as Promise<AsyncGenerator>);
   const methodOf = (name: string): Method => {

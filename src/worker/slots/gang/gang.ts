@@ -1,6 +1,7 @@
 // `ctx.gang` as a task sees it. It checks the arguments, keeps the messages that a rank sends to itself, and
 // leaves the rest to the network (mesh.ts). A task outside a gang gets a gang of one, which has no network.
 
+import type { Track } from "../../steps/bursts.ts";
 import { checkMethods } from "../../../options/checker/check-call.ts";
 import { gangSignatures } from "../../../options/context-signatures.ts";
 import type { Signatures } from "../../../options/checker/signature.ts";
@@ -27,10 +28,6 @@ export function messageCost(length: number): number {
   return length + 256;
 }
 
-interface Tracker {
-  track<T>(call: Promise<T>): Promise<T>;
-}
-
 export class SlotGang {
   readonly rank: number;
   readonly size: number;
@@ -39,7 +36,7 @@ export class SlotGang {
   readonly #own = new Mailbox<Message>();
   #ownBytes = 0;
   #over: Error | undefined;
-  #tracker: Tracker | undefined;
+  #track: Track | undefined;
 
   constructor(rank = 0, hosts: readonly string[] = [loopback], network?: GangNetwork) {
     this.rank = rank;
@@ -51,21 +48,24 @@ export class SlotGang {
 
   // These are fields, so that a task can take them out: `const { send, receive } = ctx.gang`.
   readonly send = (rank: number, data: ArrayBufferView): Promise<void> =>
-    this.#call(() => {
+    this.#call(`send ${String(rank)}`, () => {
       const network = this.#networkTo(rank);
       const bytes = checkedBytes(data);
       return network ? network.send(rank, bytes) : this.#sendOwn(bytes);
     });
 
   readonly receive = (rank: number): Promise<Message> =>
-    this.#call(() => this.#networkTo(rank)?.receive(rank) ?? this.#receiveOwn());
+    this.#call(
+      `receive ${String(rank)}`,
+      () => this.#networkTo(rank)?.receive(rank) ?? this.#receiveOwn(),
+    );
 
   readonly barrier = (): Promise<void> =>
-    this.#call(() => this.#network?.barrier() ?? Promise.resolve());
+    this.#call("barrier", () => this.#network?.barrier() ?? Promise.resolve());
 
   /** Lets a workflow await these calls between its steps. It is static, so that it is no member of `ctx.gang`. */
-  static tracked(gang: SlotGang, tracker: Tracker): SlotGang {
-    gang.#tracker = tracker;
+  static tracked(gang: SlotGang, track: Track): SlotGang {
+    gang.#track = track;
     return gang;
   }
 
@@ -81,11 +81,11 @@ export class SlotGang {
     this.#own.clear();
   }
 
-  #call<T>(call: () => Promise<T>): Promise<T> {
+  #call<T>(name: string, call: () => Promise<T>): Promise<T> {
     let result: Promise<T>;
     try {
       if (this.#over) throw this.#over;
-      result = this.#tracker ? this.#tracker.track(call()) : call();
+      result = this.#track ? this.#track(call, name) : call();
     } catch (error) {
       // Everything above throws an Error.
       return Promise.reject(error as Error);
