@@ -23,11 +23,15 @@ const known = new Map<string, string>();
 let mask = new SecretMask([]);
 let readAt = -Infinity;
 let spentUntil = 0;
+let variableCount = 0;
 let report: ((secrets: readonly Secret[]) => void) | undefined;
 
 /** Without `use`, this returns the current mask and does not reread the environment. */
 export function processMask(use?: keyof typeof overdraftMs): SecretMask {
-  if (use && spentUntil - performance.now() < overdraftMs[use]) readSecrets();
+  if (!use || spentUntil - performance.now() >= overdraftMs[use]) return mask;
+  // Other reads are not charged. They have no limit, and would use up the budget for long after a burst.
+  readSecrets();
+  spentUntil = Math.max(spentUntil, readAt) + variableCount * budgetMsPerVariable;
   return mask;
 }
 
@@ -59,7 +63,7 @@ export function secretWarning(what: string, name: string): string {
 export function readSecrets(env: NodeJS.ProcessEnv = process.env): void {
   const variables = { ...env };
   readAt = performance.now();
-  spentUntil = Math.max(spentUntil, readAt) + Object.keys(variables).length * budgetMsPerVariable;
+  variableCount = Object.keys(variables).length;
   const current = secretsIn(variables);
   if (current.every(([, value]) => known.has(value))) return;
   // Reinserting the current secrets makes them the newest entries, so that only former secrets are evicted.

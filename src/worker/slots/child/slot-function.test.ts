@@ -8,7 +8,7 @@ import { capture } from "../../../values/capture.ts";
 import { skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
-import { readSecrets } from "../../secrets/process-secrets.ts";
+import { processMask, readSecrets } from "../../secrets/process-secrets.ts";
 import { PartHashes } from "../../steps/input/part-hashes.ts";
 import { processScope } from "./process-scope.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
@@ -229,10 +229,35 @@ test.each<[string, (key: string) => unknown, ((key: string) => string)?]>([
   expect(warn).not.toHaveBeenCalled();
 });
 
+test.each<[string, (key: string) => unknown]>([
+  ["text", (key) => `Bearer ${key}`],
+  ["bytes", (key) => Buffer.from(key)],
+])("%s with a secret that was set just before the parse is not recorded", async (_, make) => {
+  // A busy process has used up its budget for reading the environment.
+  readSecrets();
+  vi.spyOn(performance, "now").mockReturnValue(-Infinity);
+  const key = invented();
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("SHOP_API_KEY", key);
+  const schema = priced(() => make(key));
+  const { next, inputs, records } = await begun(schema);
+  expect(JSON.stringify(records)).not.toMatch(new RegExp(`invented|${btoa("invent")}`));
+  expect(await next(schema)).toMatch(/^succeeded/);
+  expect(inputs[1]).toStrictEqual(inputs[0]);
+});
+
+test("a burst of such records does not delay the masking of errors", () => {
+  for (let i = 0; i < 1_000; i++) new PartHashes(() => null).hasCurrentSecret(randomUUID());
+  const key = invented();
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("SHOP_API_KEY", key);
+  expect(processMask("error").hide(key)).toBe("***");
+});
+
 test("a secret that the caller has sent is verified like other text", () => {
   const [sent, added] = [invented(), invented()];
   readSecrets({ SENT_KEY: sent, ADDED_KEY: added });
-  const hashes = new PartHashes({ sent });
+  const hashes = new PartHashes(() => ({ sent }));
   const recorded = hashes.of([sent, added]);
   expect(hashes.matches([sent, "***"], recorded)).toBe(true);
   expect(hashes.matches(["***", added], recorded)).toBe(false);

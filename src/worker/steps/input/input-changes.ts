@@ -70,7 +70,7 @@ class ChangeSearch {
 
   constructor(given: unknown, parsed: unknown) {
     this.#root = new InputField([given, parsed]);
-    this.#hashes = new PartHashes(given);
+    this.#hashes = new PartHashes(() => given);
   }
 
   compare(before: unknown, value: unknown): void {

@@ -2,7 +2,8 @@
 // with the empty path is a header, so a change of the entire input has the path "input".
 
 import { limits } from "../../../protocol/limits.ts";
-import { changesBetween, withChanges, type Change, type Path } from "./input-changes.ts";
+import { changesBetween, leafOf, withChanges, type Change, type Path } from "./input-changes.ts";
+import type { FoundChange } from "./input-changes.ts";
 import { PartHashes } from "./part-hashes.ts";
 import type { InputRecord } from "../step-port.ts";
 
@@ -20,6 +21,10 @@ interface Header {
   readonly changes?: readonly OldChange[];
 }
 
+interface Entry extends FoundChange {
+  readonly json: string;
+}
+
 type OldChange = readonly [Path, "deleted" | "undefined" | "json" | "date" | "bigint", unknown];
 
 export interface RecordedInput extends Partial<Omit<Header, "changes">> {
@@ -31,17 +36,18 @@ export interface RecordedInput extends Partial<Omit<Header, "changes">> {
 }
 
 /** Call it before the function can change its input. Only a job with steps or children calls `write`. */
-export function prepareRecord(given: unknown, parsed: unknown) {
-  const { found, isComplete } = changesBetween(given, parsed);
-  const entries = found.map(({ change, origin }) => ({ origin, json: entryOf(change) }));
+export function prepareRecord(given: () => unknown, parsed: unknown) {
+  const { found, isComplete } = changesBetween(given(), parsed);
+  const entries = found.map(({ change, origin }) => ({ change, origin, json: entryOf(change) }));
   const bytes = entries.reduce((sum, { json }) => sum + Buffer.byteLength(json) + 1, 0);
   const hash =
     isComplete && bytes <= changesBytesMax ? undefined : new PartHashes(given).of(parsed);
   const mayVary = !isComplete || entries.some(({ origin }) => origin !== "conversion");
   const write = (code: string): InputRecord => {
+    const safe = withoutNewSecrets(entries, new PartHashes(given));
     // A default is the most likely to vary, and to be the key of an effect.
-    const byOrigin = (wanted: string) => entries.filter(({ origin }) => origin === wanted);
-    const kept = hash ? fitting([...byOrigin("default"), ...byOrigin("other")]) : entries;
+    const byOrigin = (wanted: string) => safe.filter(({ origin }) => origin === wanted);
+    const kept = hash ? fitting([...byOrigin("default"), ...byOrigin("other")]) : safe;
     const header = JSON.stringify([[], { code, version: 2, hash } satisfies Header]);
     return { json: `[${[...kept.map(({ json }) => json), header].join()}]`, mayVary };
   };
@@ -50,11 +56,24 @@ export function prepareRecord(given: unknown, parsed: unknown) {
   return { isPredictable: !mayVary && hash === undefined, equals, write };
 }
 
+/**
+ * Under load, the search for changes can miss a secret that has just been set. Reading the environment for every parse would
+ * cost more than a small job, so only a job that is about to record text does so.
+ */
+function withoutNewSecrets(entries: readonly Entry[], hashes: PartHashes): readonly Entry[] {
+  return entries.map((entry) => {
+    const { change, origin } = entry;
+    const value = leafOf(change);
+    if (origin === "conversion" || !hashes.hasCurrentSecret(value)) return entry;
+    return { ...entry, json: entryOf([change[0], null, "hash", hashes.of(value)]) };
+  });
+}
+
 function entryOf([path, ...rest]: Change): string {
   return JSON.stringify([path.length > 0 ? path : "input", ...rest]);
 }
 
-function fitting<Entry extends { readonly json: string }>(entries: readonly Entry[]): Entry[] {
+function fitting(entries: readonly Entry[]): Entry[] {
   let bytesLeft = changesBytesMax;
   return entries.filter(({ json }) => {
     const bytes = Buffer.byteLength(json) + 1;

@@ -46,7 +46,7 @@ export class ParsedInput {
   constructor(source: InputSource, parse: Parse) {
     this.#source = source;
     this.#parse = parse;
-    if ("value" in parse) this.#prepared = prepareRecord(source.given(), parse.value);
+    if ("value" in parse) this.#prepared = prepareRecord(() => source.given(), parse.value);
   }
 
   /** Whether the schema has at most converted the input, so that a record is unlikely to say anything else. */
@@ -88,18 +88,17 @@ export class ParsedInput {
   #overlay(record: RecordedInput, fresh: unknown): Restored {
     const source = this.#source;
     const isDeployed = this.#isDeployed(record);
-    const given = source.given();
-    const hashes = new PartHashes(given);
+    const hashes = new PartHashes(() => source.given());
     const overlay = new InputOverlay(hashes, { isDeployed });
     const value = record.isComplete
-      ? overlay.apply(given, record.rebuild(source.given())?.value, fresh)
+      ? overlay.apply(source.given(), record.rebuild(source.given())?.value, fresh)
       : record.changes.reduce((root, change) => withLeaf(root, change), fresh);
     const { differing, retyped, overruled, hasNewParts } = overlay;
     if (record.hash !== undefined && !hashes.matches(value, record.hash)) differing.push([]);
     const restored = this.#withDifferences(value, differing, retyped);
     if ("refusal" in restored) return restored;
     if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
-    if (hasNewParts || !record.version) this.#prepared = prepareRecord(source.given(), value);
+    if (hasNewParts || !record.version) this.#prepared = prepareRecord(() => source.given(), value);
     return restored;
   }
 

@@ -20,13 +20,13 @@ const instanceDepthMax = 6;
 type Masked = (value: unknown) => string | undefined;
 
 export class PartHashes {
-  readonly #given: unknown;
+  readonly #given: () => unknown;
   #current: SecretMask | undefined;
   #mask: SecretMask | undefined;
   #hasReread = false;
 
-  /** `given` is the entire input, as it was sent. */
-  constructor(given: unknown) {
+  /** `given` returns the entire input, as it was sent. */
+  constructor(given: () => unknown) {
     this.#given = given;
   }
 
@@ -39,16 +39,29 @@ export class PartHashes {
     // Workers before 0.12.0 masked nothing.
     if (saltedHash(value, salt, () => undefined) === recorded) return true;
     if (saltedHash(value, salt, this.#masked) === recorded) return true;
-    if (this.#hasReread) return false;
     // Under load, the mask may lag behind a rotation, which must not park the job.
-    readSecrets();
-    this.#hasReread = true;
-    this.#current = this.#mask = undefined;
-    return this.matches(value, recorded);
+    return this.#reread() && this.matches(value, recorded);
   }
 
+  /** Under load, it may miss a secret that was set in the last milliseconds. */
   hasSecret(value: unknown): boolean {
     return this.#masked(value) !== undefined;
+  }
+
+  /** Like `hasSecret`, but it reads the environment whatever the load. */
+  hasCurrentSecret(value: unknown): boolean {
+    if (textOf(value).length >= secretCharsMin) this.#reread();
+    return this.hasSecret(value);
+  }
+
+  /** Returns false if it has read the environment before. */
+  #reread(): boolean {
+    if (this.#hasReread) return false;
+    readSecrets();
+    this.#hasReread = true;
+    this.#current = processMask();
+    this.#mask = undefined;
+    return true;
   }
 
   readonly #masked: Masked = (value) => {
@@ -57,7 +70,7 @@ export class PartHashes {
     this.#current ??= processMask("output");
     if (this.#current.hide(text) === text) return undefined;
     // A secret that the caller has sent stays in the input, even when no worker recognizes it any more.
-    this.#mask ??= maskExcept(allPartsOf([this.#given]).map(textOf).join("\n"));
+    this.#mask ??= maskExcept(allPartsOf([this.#given()]).map(textOf).join("\n"));
     const hidden = this.#mask.hide(text);
     if (hidden === text) return undefined;
     // The lines of a private key vary in number, and its last one may be too short to be masked.
