@@ -14,6 +14,7 @@ test.for([
   ["db:5432/shop", "PGSERVICE", "billing"],
   ["db/shop", "PGHOSTADDR", "127.0.0.2"],
   ["db/shop", "PGREQUIRESSL", "1"],
+  ["/shop?host=/run/db&hostaddr=127.0.0.2", "PGREQUIRESSL", "1"],
   ["db/shop", "PGSSLMINPROTOCOLVERSION", "TLSv1.3"],
   ["/shop?host=/run/db", "PGREQUIREPEER", "operator"],
 ] as const)("%s is refused with the name %s, but not its value %s", ([rest, name, value]) => {

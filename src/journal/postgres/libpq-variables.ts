@@ -5,9 +5,15 @@
 
 import { unusable } from "./errors.ts";
 
+interface Endpoint {
+  readonly host: string;
+  readonly hostAddress: string | undefined;
+  readonly port: number;
+}
+
 /** What Skein makes of the URL and of the variables that it obeys. */
 interface Connection {
-  readonly endpoints: readonly { readonly host: string; readonly port: number }[];
+  readonly endpoints: readonly Endpoint[];
   readonly sslMode: string;
   readonly tls: { readonly ca?: unknown };
 }
@@ -19,7 +25,7 @@ interface Variable {
   readonly isMet?: (value: string, connection: Connection) => boolean;
 }
 
-const isSocket = ({ host }: { readonly host: string }) => host.startsWith("/");
+const isSocket = ({ host, hostAddress }: Endpoint) => (hostAddress ?? host).startsWith("/");
 const isPlain = ({ sslMode, endpoints }: Connection) =>
   sslMode === "disable" || endpoints.every(isSocket);
 const isOptional = (value: string) => value === "disable" || value === "prefer";
@@ -75,7 +81,7 @@ export function checkVariables(
     const value = env[name];
     const missing = parameters?.filter((parameter) => !given.has(parameter));
     if (!value || missing?.length === 0 || isMet?.(value, connection)) continue;
-    const todo = missing ? `Set ${missing.join(" and ")} in the URL, or unset it` : "Unset it";
+    const todo = missing ? `Set ${missing.join(", ")} in the URL, or unset it` : "Unset it";
     throw unusable(address, `the variable ${name} is set, and Skein would not obey it`, todo);
   }
 }
