@@ -80,7 +80,7 @@ test("what follows a command finds all of a file, and of a pipe that holds less 
     seq 100000 | { skein run --stdin -- wc -l; wc -l; }`);
   expect(stdout).toBe("100000\n100000\n100000\n0\n");
   // The writer of the second pipe still ran, so a loop in the background could have missed lines.
-  expect(stderr).toMatch(/^The command consumes all of stdin.*\n$/);
+  expect(stderr).toMatch(/^The command gets all of stdin.*\n$/);
 });
 
 test("a short pipe into a command needs no message, also under another program", async () => {

@@ -31,7 +31,7 @@ const unknownPipe: StdinSource = { kind: "data", isSocket: false, shared: false 
 const sentText =
   "stdin is not sent, because an earlier `skein run` has sent it. Use --stdin to send what is left, or -n to hide this message.";
 const takenText =
-  "The command consumes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
+  "The command gets all of stdin, so an enclosing loop may lose lines. In a loop that reads stdin, add -n. Otherwise, add --stdin.";
 
 /** Returns undefined if the command gets no stdin. */
 export async function sendStdin(
