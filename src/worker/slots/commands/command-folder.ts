@@ -3,7 +3,7 @@
 //
 //   <slot>/a<seq>/work    working directory    <slot>/a<seq>/out         $SKEIN_OUT
 //   <slot>/a<seq>/tmp     $TMPDIR              <slot>/a<seq>/input.json  $SKEIN_INPUT
-//   <slot>/a<seq>/placed.json, if files were placed in the working directory (../common/placed-files.ts)
+//   <slot>/a<seq>/placing and placed.json, if the command has input files (../common/placed-files.ts)
 
 import { lstatSync, mkdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";

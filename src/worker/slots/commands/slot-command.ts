@@ -22,6 +22,7 @@ import { type CommandResult, type EndReason, endReasons } from "../../../protoco
 import { ProgressScanner, OutputTail } from "../common/command-output.ts";
 import { CommandStdout } from "../common/command-stdout.ts";
 import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
+import { beginPlacing, endPlacing } from "../common/placed-files.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
 import { TaskTokenMask } from "../common/task-token-mask.ts";
 import { passOnPriority } from "../common/priority.ts";
@@ -106,6 +107,7 @@ export class CommandPerformer implements AttemptPerformer {
     if (mayHaveFiles) this.#runner.enter(phase.files);
     try {
       createFolder(folder);
+      if (mayHaveFiles) beginPlacing(folder);
     } catch (error) {
       return this.#cannotWrite(error);
     }
@@ -134,6 +136,7 @@ export class CommandPerformer implements AttemptPerformer {
   #start(attempt: RunnerAttempt, folder: string, input: string, mirrors?: AttemptMirrors): void {
     try {
       writeFileSync(pathIn(folder, "input.json"), `${input}\n`);
+      if (mirrors) endPlacing(folder);
     } catch (error) {
       return this.#cannotWrite(error);
     }

@@ -21,7 +21,7 @@ export function watchForWrites(
   placed?: Pick<AttemptMirrors, "listingOf">,
 ): () => FoundEntry[] {
   const before = placed && statesIn(folder, placed);
-  if (before) recordPlaced(dirname(folder), before);
+  if (before?.size) recordPlaced(dirname(folder), before);
   return () =>
     listIfPresent(folder, new Set([alwaysExcluded, ...excluded])).filter(
       ({ name, stats }) => before?.get(name) !== stateOf(stats),

@@ -2,15 +2,16 @@
 // keeping. The latter can be large, and a worker that crashes repeatedly would fill its disk with them.
 
 import { chmodSync, existsSync, lstatSync, readdirSync, readFileSync, type Stats } from "node:fs";
-import { unlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { renameSync, unlinkSync, writeFileSync } from "node:fs";
+import { join, sep } from "node:path";
 import { orElse } from "../../../lib/untrusted.ts";
-import { removeTreeSync } from "./remove-tree.ts";
 
 /** The state of each entry of a working directory, by its relative path. */
 export type PlacedStates = ReadonlyMap<string, string>;
 
 export const placedName = "placed.json";
+/** Only its presence proves that the command has not started, because a command can delete any file that it is given. */
+const placingName = "placing";
 
 /**
  * A command can restore a file's mtime, but not its ctime. However, other slots change a shared file's ctime by linking
@@ -22,31 +23,41 @@ export function stateOf(stats: Stats): string {
   return `${ino} ${mode} ${size} ${mtimeMs} ${nlink === 1 && ctimeMs}`;
 }
 
+/** Call this before the first input is placed. A crash then keeps nothing, until `endPlacing` is called. */
+export function beginPlacing(attemptFolder: string): void {
+  writeFileSync(attemptFolder + sep + placingName, "");
+}
+
+/** If this throws, the command must not start. */
+export function endPlacing(attemptFolder: string): void {
+  unlinkSync(attemptFolder + sep + placingName);
+}
+
 export function recordPlaced(attemptFolder: string, states: PlacedStates): void {
   try {
-    writeFileSync(join(attemptFolder, placedName), JSON.stringify([...states]));
+    writeFileSync(attemptFolder + sep + placedName, JSON.stringify([...states]));
   } catch {
     // The disk is full. Without a complete record, a crash keeps the inputs too.
   }
 }
 
 /**
- * Deletes the unchanged inputs and $TMPDIR of an attempt whose processes are dead. Returns whether files of its command
- * remain. It follows no link, never throws, and keeps whatever it cannot judge.
+ * Removes the unchanged inputs and $TMPDIR from the folder of an attempt whose processes have been killed. Returns whether
+ * files of its command remain. It follows no link, never throws, and keeps whatever it cannot judge.
  */
 export function reduceToWritten(folder: string): boolean {
   try {
     if (!lstatSync(folder, { throwIfNoEntry: false })?.isDirectory()) return false;
     chmodSync(folder, 0o700);
-    const hasOutputs = prune(join(folder, "out"), "", new Map());
-    // Both are written between the placing of the inputs and the command's start.
-    const hasStarted = ["input.json", placedName].some((name) => existsSync(join(folder, name)));
-    if (!hasStarted && !hasOutputs) return false;
+    if (existsSync(join(folder, placingName))) return false;
     const hasWritten = prune(join(folder, "work"), "", readPlaced(join(folder, placedName)));
-    for (const name of ["tmp", placedName]) removeTreeSync(join(folder, name));
-    return hasOutputs || hasWritten;
+    if (!hasWritten && !prune(join(folder, "out"), "", new Map())) return false;
+    // They go with the slot's folder. Deleting a large tree here would block the worker.
+    for (const name of ["tmp", placedName])
+      orElse(() => renameSync(join(folder, name), `${folder}-${name}`), undefined);
+    return true;
   } catch {
-    return true; // Something belongs to another user, or the disk has failed.
+    return true; // Something is locked or belongs to another user, or the disk has failed.
   }
 }
 
@@ -59,14 +70,16 @@ function readPlaced(path: string): PlacedStates {
 /** Returns whether any file remains at or below this path. */
 function prune(path: string, name: string, placed: PlacedStates): boolean {
   const stats = lstatSync(path, { throwIfNoEntry: false });
-  if (!stats) return false;
-  if (stats.isDirectory()) {
-    chmodSync(path, stats.mode | 0o700);
-    return readdirSync(path)
-      .map((child) => prune(join(path, child), name === "" ? child : `${name}/${child}`, placed))
-      .includes(true);
+  if (!stats) return name !== ""; // A name that is not UTF-8 is listed, but not found.
+  const isPlaced = placed.get(name) === stateOf(stats);
+  if (!stats.isDirectory()) {
+    if (isPlaced) unlinkSync(path);
+    return !isPlaced;
   }
-  if (placed.get(name) !== stateOf(stats)) return true;
-  unlinkSync(path);
-  return false;
+  const remains = (child: string) =>
+    prune(join(path, child), name === "" ? child : `${name}/${child}`, placed);
+  // A directory of the command has no inputs. It may be large, and its mode is not ours to change.
+  if (name !== "" && !isPlaced) return readdirSync(path).some(remains);
+  chmodSync(path, stats.mode | 0o700);
+  return readdirSync(path).map(remains).includes(true);
 }

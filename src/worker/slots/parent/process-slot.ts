@@ -439,6 +439,8 @@ export class ProcessSlot implements Slot {
   #withRescuedFolder(entry: SentAttempt, item: SlotOutcome): SlotOutcome {
     const { folder, services } = this.#process;
     if (entry.job.code.kind !== "command" || services.isForced || this.#support.divert) return item;
+    // A daemon of the command could change a file between its check and its removal.
+    this.#process.killStrays();
     return rescueFolder(entry, item, { ...this.#support, folder });
   }
 

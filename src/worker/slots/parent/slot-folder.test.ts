@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { cpSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createLog } from "../../../lib/log.ts";
 import { startTime } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";
-import { recordPlaced } from "../common/placed-files.ts";
+import { beginPlacing } from "../common/placed-files.ts";
 import { shortFolder } from "../common/short-folder.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { commandItem } from "./command-items.ts";
@@ -86,13 +86,27 @@ describe("the files of a command whose worker died", () => {
       "mirror-1/input",
       "result-6",
     );
-    recordPlaced(join(slot, "a2"), new Map());
+    beginPlacing(join(slot, "a7"));
     await takeSlotFile(slot, "output-4-0");
     await takeSlotFile(slot, "result-6");
     killLeftovers(dataDir, log);
     expect(keptTexts()).toEqual(written);
     expect(readdirSync(join(dataDir, "slots"))).toEqual([]);
     expect(lines).toEqual(written.map(() => expect.stringContaining(join(dataDir, "kept"))));
+  });
+
+  test("are kept if it has removed $SKEIN_INPUT", () => {
+    leave("a1/work/model");
+    killLeftovers(dataDir, log);
+    expect(keptTexts()).toEqual(["a1/work/model"]);
+  });
+
+  test.runIf(process.platform === "linux")("are kept if their names are not UTF-8", () => {
+    leave("a1/input.json");
+    mkdirSync(join(slot, "a1", "out"));
+    writeFileSync(Buffer.from(join(slot, "a1", "out", "café"), "latin1"), "");
+    killLeftovers(dataDir, log);
+    expect(readdirSync(join(dataDir, "kept", basename(slot), "a1", "out"))).toHaveLength(1);
   });
 
   test("stay in place until they can be kept", () => {
