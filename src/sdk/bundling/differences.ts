@@ -6,6 +6,7 @@ import { createRequire, isBuiltin } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { filesHint } from "../../files/bundle-hint.ts";
 import { packageOf, type PackageImport } from "../../files/bundle-packages.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Settings } from "./externals.ts";
 
 export interface Differences {
@@ -18,6 +19,7 @@ const nearFile =
   /new URL\(\s*["`](?![a-z]+:|\/)[^"`]*["`],\s*import\.meta\.url\s*\)|import\.meta\.dirname|\bskeinDirname\b|dirname\d*\(\s*[\w.]*fileURLToPath\d*\(import\.meta\.url\)\s*\)/;
 const makesRequire = String.raw`createRequire\d*\((?:import\.meta\.url|skeinFilename)\)`;
 
+/** @throws SkeinError `bundle_failed` for a difference that could give a wrong result instead of an error */
 export function differencesIn(
   code: string,
   project: string,
@@ -45,12 +47,17 @@ export function differencesIn(
       );
     }
     const config = text.includes("__decorateClass(") ? nearestConfig(dirname(file)) : undefined;
-    if (config === undefined || emitsMetadata(config) !== true) continue;
-    warnings.add(
-      `${config} sets emitDecoratorMetadata, which Skein's bundler ignores. Specify the types in the decorators, as in @Inject(Db), or pass Skein the JavaScript compiled by tsc.`,
-    );
+    if (config !== undefined && emitsMetadata(config)) throw lacksMetadata(file, config);
   }
   return { warnings: [...warnings], required };
+}
+
+/** Without the metadata, libraries such as class-transformer skip their conversions, and report nothing. */
+function lacksMetadata(file: string, config: string): SkeinError {
+  const message = `${file} has decorators, and ${config} sets emitDecoratorMetadata, which Skein's bundler does not support.`;
+  const hint =
+    "Pass Skein the JavaScript compiled by tsc. If the decorators state their types, as in @Inject(Db), turn the option off in a tsconfig.json next to that file.";
+  return new SkeinError("bundle_failed", message, { hint });
 }
 
 function requiredIn(text: string): string[] {

@@ -115,16 +115,18 @@ test.each([
   expect(await warningsOf({ "main.ts": code })).toMatch(warning);
 });
 
-test.each([
-  ['"emitDecoratorMetadata": true,', /^tsconfig.json sets emitDecoratorMetadata/],
-  ['// "emitDecoratorMetadata": true,', /^$/],
-])("decorators get a warning if they should have metadata: %s", async (option, warning) => {
-  const files = {
+test("decorators are refused if they should have metadata, which a bundle would lack", async () => {
+  const filesWith = (option: string) => ({
     "base.json": `{ "compilerOptions": { ${option}\n "experimentalDecorators": true } }`,
     "tsconfig.json": '{ "extends": "./base" }',
     "main.ts": "const mark = (c: unknown) => {}; @mark export class A {}",
-  };
-  expect(await warningsOf(files)).toMatch(warning);
+  });
+  const option = '"emitDecoratorMetadata": true,';
+  await expect(warningsOf(filesWith(option))).rejects.toThrow(/sets emitDecoratorMetadata/);
+  expect(await warningsOf(filesWith(`// ${option}`))).toBe("");
+  const overridden =
+    '{ "extends": "./base", "compilerOptions": { "emitDecoratorMetadata": false } }';
+  expect(await warningsOf({ ...filesWith(option), "tsconfig.json": overridden })).toBe("");
 });
 
 const frame = (place: string) => `\n    at ${place}:1:1)`;
