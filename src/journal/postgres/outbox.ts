@@ -128,6 +128,14 @@ export interface RefusedGroup {
 /** The rows for a caller's id. `error` is null unless the leader has refused them all. */
 export interface WaitingRow extends Pick<OutboxRow, "task" | "id"> {
   readonly error: string | null;
+  /** One that has not been refused mentions `reuseId`. */
+  readonly mayReuse: boolean;
+}
+
+/** The positions of the oldest and the newest row that no round has enqueued or refused yet. */
+export interface UnreadRows {
+  readonly first: number;
+  readonly last: number;
 }
 
 /** What decides the tenant of a row's job. */
@@ -225,6 +233,13 @@ export class OutboxTable {
     return { rows, isFull: rows.length === roundRowsMax || bytes >= roundBytesMax };
   }
 
+  async unread(): Promise<UnreadRows | undefined> {
+    const [rows] = await this.#database.bulk<UnreadRows>(sql`
+      select min(place) as first, max(place) as last from ${this.#table}
+      where retry = '-infinity' having min(place) is not null`);
+    return rows;
+  }
+
   /** Scans the table, because an index would slow down the applications' inserts. */
   async waiting(
     callers: readonly Pick<OutboxRow, "task" | "id">[],
@@ -232,10 +247,11 @@ export class OutboxTable {
     // One id that the database's encoding lacks must not fail the query for all.
     const names = callers.map(({ task, id }) => Buffer.from(`${task} ${id}`).toString("hex"));
     return this.#database.bulk<WaitingRow>(sql`
-      select distinct on (task, id) task, id, error from ${this.#table}
+      select distinct on (task, id) task, id, error,
+        error is null and strpos(options::text, '"reuseId"') > 0 as "mayReuse" from ${this.#table}
       where convert_to(task || ' ' || id, 'UTF8') in (select decode(unnest(array[${names}]), 'hex'))
         and retry < 'infinity'
-      order by task, id, error is not null, place`);
+      order by task, id, error is not null, "mayReuse" desc, place`);
   }
 
   async remove(rows: readonly string[]): Promise<void> {

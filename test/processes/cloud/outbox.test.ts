@@ -10,6 +10,7 @@ import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { stepKey } from "../../../src/hashes/step-key.ts";
+import { outboxLimits } from "../../../src/journal/postgres/outbox.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
@@ -143,6 +144,8 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
   });
 
   test("a call right after the commit reaches the job that reuses the id", async () => {
+    await createProducer({ skein }).enqueue("echo", "plain", { id: "reused" });
+    await jobOf("reused").result(patient);
     for (const input of ["first", "second", "third"]) {
       await run(jobs.sql("echo", input, { id: "reused", reuseId: true }));
       expect(await jobOf("reused").result(patient)).toBe(input);
@@ -154,6 +157,16 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
       await run(jobs.sql("echo", tenant, { tenant, delay: "1h" }));
       expect(await createProducer({ skein }).where({ tenant }).cancel()).toMatchObject({ done: 1 });
     }
+  });
+
+  test("a cancel of a selection includes a job that was committed behind a backlog", async () => {
+    const last = 6 * outboxLimits.roundRowsMax;
+    await db.query(`
+      select "user".enqueue('echo', '1', null, json_build_object('delay', '1h', 'tenant', 'n' || n / ${last}))
+      from generate_series(1, ${last}) n`);
+    const where = (tenant: string) => createProducer({ skein }).where({ tenant });
+    expect(await where("n1").cancel(patient)).toMatchObject({ done: 1 });
+    await where("n0").cancel(patient);
   });
 
   test("rows with an ordered key are queued in their order, and one without hold is accepted too", async () => {

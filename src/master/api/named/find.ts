@@ -93,13 +93,14 @@ export async function findVisible(
  * not get the earlier one's result, or have its cancel applied to that job.
  */
 async function findCommitted(master: Master, callers: readonly CallerRef[], detail?: CallerDetail) {
-  const all = await findAll(master, callers, detail);
-  const { committedJobs } = master;
-  if (!committedJobs) return all;
-  const isReusable = (job?: FoundJob) => job?.callKey !== undefined && isEndState(job.state);
-  const reusable = callers.filter((_, i) => isReusable(all[i]));
-  if (reusable.length === 0) return all;
-  await Promise.all(reusable.map((caller) => committedJobs.drained(caller)));
+  const { committedJobs, loop, archive } = master;
+  if (committedJobs) {
+    const mayHaveEnded = (caller: CallerRef) => {
+      const job = loop.peek((state) => jobOfCaller(state, caller.task, caller.id));
+      return job ? isEndState(foundOf(job).state) : archive.mayHave(caller);
+    };
+    await Promise.all(callers.filter(mayHaveEnded).map((one) => committedJobs.drained(one)));
+  }
   return findAll(master, callers, detail);
 }
 

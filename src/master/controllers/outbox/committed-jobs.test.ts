@@ -1,22 +1,23 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import type { WaitingRow } from "../../../journal/postgres/outbox.ts";
+import type { UnreadRows, WaitingRow } from "../../../journal/postgres/outbox.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { CommittedJobs } from "./committed-jobs.ts";
 
 const caller = { task: "mail", id: "7" };
 
-function outbox(rows: WaitingRow[] = [{ ...caller, error: null }]) {
+function outbox(rows: WaitingRow[] = [{ ...caller, error: null, mayReuse: true }]) {
   const clock = new HandClock();
   const jobs: string[] = [];
   const waiting = vi.fn(async () => [...rows]);
   const nextRound = vi.fn(() => new Promise<void>(() => {}));
   const confirmLead = vi.fn(async () => {});
-  const table = { schema: "skein", waiting };
+  const unread = vi.fn(async (): Promise<UnreadRows | undefined> => undefined);
+  const table = { schema: "skein", waiting, unread };
   const committed = new CommittedJobs({ table, clock, nextRound, confirmLead });
   const find = () => committed.find(caller, async () => jobs[0]).catch((error: unknown) => error);
-  return { clock, rows, jobs, waiting, nextRound, confirmLead, committed, find };
+  return { clock, rows, jobs, waiting, unread, nextRound, confirmLead, committed, find };
 }
 
 test("a committed job is found after as many rounds as its row needs", async () => {
@@ -34,14 +35,36 @@ test("a job is found whose row was drained just before the query", async () => {
 test("an id is drained once its rows are gone, and a refused row does not count", async () => {
   const { rows, nextRound, committed } = outbox();
   nextRound.mockResolvedValueOnce();
-  nextRound.mockImplementationOnce(async () => void (rows[0] = { ...caller, error: "Full." }));
+  nextRound.mockImplementationOnce(
+    async () => void (rows[0] = { ...caller, error: "Full.", mayReuse: false }),
+  );
   await committed.drained(caller);
   expect(nextRound).toHaveBeenCalledTimes(2);
 });
 
+test("catching up waits for the rows that are already committed, and not for later ones", async () => {
+  const { unread, nextRound, committed } = outbox();
+  nextRound.mockResolvedValue();
+  for (const first of [1, 501, 1_001, 1_501])
+    unread.mockResolvedValueOnce({ first, last: first + 1_200 });
+  await committed.catchUp();
+  expect(nextRound).toHaveBeenCalledTimes(3);
+});
+
+test("catching up with a backlog that takes too long tells the caller to ask again", async () => {
+  const { clock, unread, committed } = outbox();
+  unread.mockResolvedValue({ first: 1, last: 1_000_000 });
+  const outcome = committed.catchUp().catch((error: unknown) => error);
+  await settled();
+  clock.pass(60_000);
+  expect(await outcome).toMatchObject({ code: "stalled" });
+});
+
 test("a row that is refused gives its reason", async () => {
   const { rows, nextRound, find } = outbox();
-  nextRound.mockImplementationOnce(async () => void (rows[0] = { ...caller, error: "Full." }));
+  nextRound.mockImplementationOnce(
+    async () => void (rows[0] = { ...caller, error: "Full.", mayReuse: false }),
+  );
   expect(await find()).toMatchObject({ code: "conflict", message: expect.stringMatching(/Full/) });
 });
 

@@ -11,7 +11,7 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 export interface CommittedPorts {
-  readonly table: Pick<OutboxTable, "schema" | "waiting">;
+  readonly table: Pick<OutboxTable, "schema" | "waiting" | "unread">;
   readonly clock: Clock;
   readonly nextRound: () => Promise<void>;
   /** Asks the journal whether this master still leads. @throws SkeinError `not_leading` */
@@ -65,20 +65,34 @@ export class CommittedJobs {
     }
   }
 
-  /** Waits until the caller's id has no row left that is about to become a job. @throws SkeinError `not_leading`, `stalled` */
+  /** Waits until the caller's id has no row left that is about to reuse it. @throws SkeinError `not_leading`, `stalled` */
   async drained(caller: CallerRef): Promise<void> {
     const end = this.#ports.clock.now() + waitMs;
-    while ((await this.#rowOf(caller))?.error === null) {
+    while ((await this.#rowOf(caller))?.mayReuse) {
       await this.#ports.confirmLead();
       await this.#awaitRound(caller, end);
     }
   }
 
-  /** Waits for a round that begins after this call. It gives up in time, because a flood must not prevent its own cancel. */
+  /** Waits for the rows that are committed now, and not for later ones. @throws SkeinError `not_leading`, `stalled` */
   async catchUp(): Promise<void> {
-    const end = this.#ports.clock.now() + waitMs;
-    // The first round may have read the table already.
-    if (await this.#roundEndsBy(end)) await this.#roundEndsBy(end);
+    const { clock, table, confirmLead } = this.#ports;
+    const end = clock.now() + waitMs;
+    const unread = () =>
+      table.unread().catch((cause: unknown) => {
+        throw stalled("The outbox cannot be read, and may have jobs that match.", cause);
+      });
+    const committed = await unread();
+    if (!committed) return;
+    await confirmLead();
+    while (await this.#roundEndsBy(end)) {
+      const left = await unread();
+      if (!left || left.first > committed.last) return;
+    }
+    throw new SkeinError("stalled", "The outbox has a backlog, which may have jobs that match.", {
+      hint: "Retry the request. To keep jobs from starting until the outbox has caught up, pause their queue.",
+      retryAfter: 1,
+    });
   }
 
   async #awaitRound(caller: CallerRef, end: number): Promise<void> {

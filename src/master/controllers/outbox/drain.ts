@@ -35,7 +35,7 @@ export interface Drained {
 }
 
 export interface DrainPorts {
-  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting" | "wake" | "owners">;
+  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting" | "unread" | "wake" | "owners">;
   readonly loop: Loop;
   readonly clock: Clock;
   readonly log: Log;
