@@ -182,6 +182,10 @@ export const exemptions = {
     "guarantees.md",
     "or the journal is damaged. | The master halts and reports why.",
   ],
+  "archive gap": [
+    "runbooks.md",
+    "Once it is impossible, as when the cluster has forgotten the other masters, a second job is created.",
+  ],
   "corrupt memory": [
     "guarantees.md",
     "A master whose memory is corrupt can write a wrong digest of its state, and keeps running until a digest is compared.",

@@ -12,6 +12,7 @@ import type { Archive } from "../../../src/master/storage/archive/archive.ts";
 import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
 import { userAgent } from "../../../src/protocol/headers/own-headers.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
+import { exempt } from "../../exemptions.ts";
 import type { Taker } from "../api.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimApps } from "../world.ts";
@@ -102,7 +103,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
   const { random, world, counts } = apps;
   const now = () => master.disk.archive.readable();
   const read = <T>(ask: (archive: Archive) => Promise<T>): Promise<T> => {
-    if (master.disk.archive.lacks) apps.hasReadGap = true;
+    apps.hasReadGap ||= exempt("archive gap", master.disk.archive.lacks);
     const early = random.chance(0.7) ? ask(now()) : undefined;
     const ms = random.float() * (!world.calm && random.chance(0.15) ? 4_000 : 5);
     return new Promise((resolve) => {
@@ -142,7 +143,7 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     },
   };
   function isInArchive({ task, id }: CallerRef): boolean {
-    if (master.disk.archive.lacks) apps.hasReadGap = true;
+    apps.hasReadGap ||= exempt("archive gap", master.disk.archive.lacks);
     for (const event of master.disk.archive.events()) {
       const caller = event.kind === "job" ? event.facts.caller : undefined;
       if (caller?.task === task && caller.id === id) return true;
