@@ -69,7 +69,7 @@ export function streamCalls(caller: Caller) {
 }
 
 export interface TaskStreamClient {
-  /** Yields the values that a task emits, until it ends. Each arrives once, even across reconnects. */
+  /** Yields the values that a task emits, until it ends. Each arrives once, even across reconnects. @throws SkeinError `task_failed` */
   taskStream(job: string, task: number, options?: StreamOptions & CallOptions): TaskStream;
   /** Like `taskStream`, for the job of a task that has a caller's id. */
   namedStream(task: string, id: string, options?: StreamOptions & CallOptions): TaskStream;

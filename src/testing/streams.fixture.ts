@@ -101,3 +101,11 @@ export const parent = defineTask({
     for await (const item of child.stream()) if (item.kind === "value") ctx.emit(item.value);
   },
 });
+
+export const dies = defineTask({
+  name: "dies",
+  run(_input: null, ctx) {
+    ctx.emit(largest);
+    process.kill(process.pid, "SIGKILL");
+  },
+});

@@ -9,7 +9,7 @@ import type { Skein, StreamEnd, StreamItem, Task, TaskStream } from "../sdk/inde
 import { createWorker, defineTask, type HostedWorker } from "../worker/hosted/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
 import { runTask } from "./run-task.ts";
-import { chat, flood, largest, pages, prints, refused } from "./streams.fixture.ts";
+import { chat, dies, flood, largest, pages, prints, refused } from "./streams.fixture.ts";
 
 let cluster: TestCluster;
 let skein: Skein;
@@ -111,8 +111,12 @@ describe.each([
       const items = createProducer({ skein })
         .job(`${prefix}pages`, id)
         .stream({ onEnd: (end) => seen.push(end) });
-      for await (const item of items)
-        seen.push(item.kind === "value" ? item.value === largest || item.value : item);
+      try {
+        for await (const item of items)
+          seen.push(item.kind === "value" ? item.value === largest || item.value : item);
+      } catch (error) {
+        seen.push(error);
+      }
       return seen;
     };
     const live = await read();
@@ -120,7 +124,10 @@ describe.each([
       ...Array.from({ length: 8 }, (_, i) => [i, true]).flat(),
       "once",
       { state: "failed", error: { message: expect.stringContaining("has 1048577 bytes") } },
+      { code: "task_failed", cause: { message: expect.stringContaining("has 1048577 bytes") } },
     ]);
+    const job = createProducer({ skein }).job(`${prefix}pages`, id);
+    expect(live.at(-1)).toEqual(await job.result().catch((error: unknown) => error));
     expect(await read()).toEqual(live);
   });
 
@@ -186,7 +193,9 @@ test("open streams leave connections for other calls, and end with their signal 
   const aborted = [job, produced, own].map((one) =>
     all(one.stream({ signal: stop.signal })).catch(String),
   );
-  const readers = [job, own].flatMap((one) => Array.from({ length: 260 }, () => all(one.stream())));
+  const readers = [job, own].flatMap((one) =>
+    Array.from({ length: 260 }, () => all(one.stream()).catch(({ code }) => code)),
+  );
   await Promise.all([job.view(), own.view()]);
   stop.abort(new Error("enough"));
   expect(await Promise.all(aborted)).toEqual(aborted.map(() => "Error: enough"));
@@ -196,10 +205,19 @@ test("open streams leave connections for other calls, and end with their signal 
     expect(await stream.return()).toEqual(await next);
   }
   await own.cancel();
-  const onEnd = ({ state }: StreamEnd) => Promise.reject(new Error(state));
+  const onEnd = ({ state }: StreamEnd) => Promise.reject(new Error(`onEnd got ${state}`));
   for (const one of [job, produced, own])
-    await expect(all(one.stream({ onEnd }))).rejects.toThrow("cancelled");
-  expect((await Promise.all(readers)).flat()).toEqual([]);
+    await expect(all(one.stream({ onEnd }))).rejects.toThrow("onEnd got cancelled");
+  expect(new Set(await Promise.all(readers))).toEqual(new Set(["task_failed"]));
+});
+
+test("a process that dies during its first value leaves a gap, and its stream throws", async () => {
+  const kinds: string[] = [];
+  const reading = async () => {
+    for await (const { kind } of (await skein.submit(dies, null)).stream()) kinds.push(kind);
+  };
+  await expect(reading()).rejects.toMatchObject({ code: "task_failed" });
+  expect(kinds.at(-1)).toBe("gap");
 });
 
 test("runTask returns the values that a reader is left with", async () => {

@@ -92,6 +92,8 @@ export const breaks: readonly Break[] = [
   { name: "discarded", offers: / \.discarded\b/ },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
+  { name: "job.stream()" },
+  { name: "emitDecoratorMetadata" },
   { name: "scripts", offers: / \.scripts\b/ },
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },

@@ -1,7 +1,7 @@
 // skein job stream: prints the values that a job emits.
 
 import type { Command } from "commander";
-import type { StreamEnd, StreamItem } from "../../client/index.ts";
+import type { StreamItem } from "../../client/index.ts";
 import { shortId } from "../../text/format.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -16,10 +16,11 @@ interface StreamOptions extends ClusterOptions {
 }
 
 export function defineStream(stream: Command, cli: Cli): void {
-  described(stream, "Print the values that a job emits with ctx.emit, until it finishes.", [
-    "skein job stream 4f2a",
-    "skein job stream 4f2a/17 --json",
-  ]);
+  described(
+    stream,
+    "Print the values that a job emits with ctx.emit, until it finishes. Exits with 1 unless it has succeeded.",
+    ["skein job stream 4f2a", "skein job stream 4f2a/17 --json"],
+  );
   stream
     .argument("<job[/task]>", "job id, or a prefix of it")
     .option("--after <cursor>", "resume after the item that has this cursor")
@@ -33,18 +34,12 @@ export function defineStream(stream: Command, cli: Cli): void {
       const hint = `Specify one, as in \`skein job stream ${shortId(id)}/0\`.`;
       throw usageError(`The job has ${tasks} tasks, and each has its own stream.`, hint);
     }
-    const { describeTaskError } = await import("../text/task-error.ts");
     const { writeRecord } = await import("../task-output/follow-task.ts");
     const { toPlain } = await import("../../values/decode.ts");
     const { encodeValue } = await import("../../values/encode.ts");
     const { task = 0 } = name;
     let isEmpty = options.after === undefined;
-    const onEnd = ({ state, error }: StreamEnd) => {
-      if (isEmpty) cli.say(cli.err.dim(`${shortId(id)} emitted nothing.`));
-      if (state === "succeeded") return;
-      const how = `${shortId(id)}/${task} ${state === "failed" ? "failed" : "was cancelled"}`;
-      cli.say(error ? `${how}: ${describeTaskError(error, null)}` : `${how}.`);
-    };
+    const onEnd = () => isEmpty && cli.say(cli.err.dim(`${shortId(id)} emitted nothing.`));
     for await (const sent of client.taskStream(id, task, { after: options.after, signal, onEnd })) {
       const item: StreamItem = JSON.parse(toPlain(encodeValue(sent)));
       isEmpty = false;

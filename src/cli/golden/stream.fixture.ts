@@ -9,5 +9,7 @@ export function streamOf(job: string): Uint8Array {
   ].map((item, i) => ({ ...item, cursor: `${job}.0.1.${i}` }));
   const events = items.map((item) => `event: ${item.kind}\ndata: ${JSON.stringify(item)}\n\n`);
   const end = { state: "failed", error: { name: "TypeError", message: "no\u202e model" } };
-  return Buffer.from(`${events.join("")}event: end\ndata: ${JSON.stringify(end)}\n\n`);
+  return Buffer.from(
+    `${events.join("")}event: end\nid: ${job}.0.2.0.done\ndata: ${JSON.stringify(end)}\n\n`,
+  );
 }

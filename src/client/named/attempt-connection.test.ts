@@ -171,6 +171,21 @@ test("an outage error that onEnd throws ends the stream, and does not repeat onE
   expect(onEnd).toHaveBeenCalledOnce();
 });
 
+test("inside a task, the stream of a failed job calls onEnd and then throws", async () => {
+  const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
+  const over = new AbortController().signal;
+  onTestFinished(offerAttempts(() => ({ over, track: patience.during, patience })));
+  async function* body() {
+    yield new TextEncoder().encode('event: end\nid: 4f2a.0.1.0\ndata: {"state":"failed"}\n\n');
+  }
+  const send = async () => body;
+  const job = new NamedJobs(send, { stream: streamBy(send) }).job("mail", "7");
+  const onEnd = vi.fn<() => void>();
+  const failure = { code: "task_failed", details: { job: "4f2a" } };
+  await expect(job.stream({ onEnd }).next()).rejects.toMatchObject(failure);
+  expect(onEnd).toHaveBeenCalledExactlyOnceWith({ state: "failed" });
+});
+
 test("a watched wait is checked until it is refused, and a retry names its job too", async () => {
   const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
   const over = new AbortController().signal;

@@ -83,22 +83,24 @@ function connectionDuring(attempt: CallingAttempt, connection: Connection): Conn
         return undefined;
       }),
     async *stream(job, options) {
-      // The caller's `onEnd` runs outside the loop, so that its own errors are not retried.
-      let end: StreamEnd | undefined;
-      const onEnd = (found: StreamEnd) => (end = found);
+      // The errors of the caller's `onEnd` must not be retried.
+      let hasEnded = false;
+      const onEnd = (end: StreamEnd) => {
+        hasEnded = true;
+        return options.onEnd?.(end);
+      };
       for (let { after } = options; ;) {
         try {
           for await (const item of connection.stream(job, { ...options, after, onEnd })) {
             after = item.cursor;
             yield item;
           }
-          break;
+          return;
         } catch (error) {
-          if (!waitsOut(attempt, error)) throw error;
+          if (hasEnded || !waitsOut(attempt, error)) throw error;
           await backOff(attempt, error, options.signal);
         }
       }
-      if (end) await options.onEnd?.(end);
     },
   };
 }

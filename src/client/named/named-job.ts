@@ -4,9 +4,10 @@
 import { checkMethods } from "../../options/checker/check-call.ts";
 import { parseDuration } from "../../protocol/units/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
-import { errorOf, SkeinError } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultRecord } from "../../protocol/wait-records.ts";
 import type { JobView } from "../../protocol/views.ts";
+import { jobFailed } from "../job-failed.ts";
 import { IdempotencyKeys, newClientId } from "../keys.ts";
 import { producerPaths } from "../../protocol/producer-paths.ts";
 import { closable } from "../resume.ts";
@@ -184,21 +185,7 @@ async function resultOf(
     const { jobId, state, result = null, encoded, error, parked } = known ?? (await poll());
     if (parked && isOutside(connection)) throw parkedError(parked);
     if (state === "succeeded") return encoded === undefined ? result : decodeResult(encoded);
-    if (state === "failed" || state === "cancelled") {
-      // The message of a cancellation already says what happened.
-      const how = state === "failed" ? `failed: ${error?.name}` : "ended";
-      // A cancelled job may never have started, and then it has no log.
-      const logs = state === "failed" ? ` and skein logs ${jobId}` : "";
-      throw new SkeinError(
-        "task_failed",
-        `Job ${jobId} ${error ? `${how}: ${error.message}` : state}`,
-        {
-          job: jobId,
-          cause: error && errorOf(error),
-          hint: error?.hint ?? `See skein why ${jobId}${logs}.`,
-        },
-      );
-    }
+    if (state === "failed" || state === "cancelled") throw jobFailed(jobId, state, error);
     if (performance.now() < end) continue;
     throw new SkeinError("wait_expired", `Job ${jobId} did not finish within ${timeoutMs} ms.`, {
       job: jobId,

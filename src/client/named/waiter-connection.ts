@@ -91,12 +91,19 @@ export function connectionOfWaiter(
     async *stream(job, options) {
       if (options.signal?.aborted) return yield* connection.stream(job, options);
       const reports = startReports(waiter, job, options.signal);
+      const onEnd: typeof options.onEnd = (end) => {
+        reports.jobEnded();
+        return options.onEnd?.(end);
+      };
       try {
-        for await (const item of connection.stream(job, { ...options, signal: reports.signal })) {
+        for await (const item of connection.stream(job, {
+          ...options,
+          signal: reports.signal,
+          onEnd,
+        })) {
           reports.jobStarted();
           yield item;
         }
-        reports.jobEnded();
       } catch (error) {
         throw waiter.refusal ?? error;
       } finally {
