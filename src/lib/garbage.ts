@@ -67,6 +67,11 @@ export function collectSmallHeap(
   return { [Symbol.dispose]: onInterval(clock, smallHeapPollMs, check) };
 }
 
+/** Collects now, unless the heap is so large that this would take long. */
+export async function collectIfSmall(): Promise<void> {
+  if (ownOldGeneration.sizes().old <= smallHeapBytesMax) await collectInSteps();
+}
+
 export interface Buffering {
   sizes(): { readonly heap: number; readonly buffers: number };
   collect(): Promise<unknown>;

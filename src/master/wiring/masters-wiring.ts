@@ -22,9 +22,9 @@ import type { PeersPorts, Standby } from "../masters/peers/peer-ports.ts";
 import { Peers } from "../masters/peers/peers.ts";
 import { Presence } from "../masters/peers/presence.ts";
 import { namesakeAnswers } from "../masters/peers/who-answers.ts";
-import { compileLeaderSchemas } from "../workers/worker-messages.ts";
 import type { Wiring } from "./context.ts";
 import type { Master } from "./parts.ts";
+import { warmUp } from "./warm-up.ts";
 
 export function wireLeadership(wiring: Wiring): Leadership {
   const { stores, loop, log, identity, token, dialer, halt, parts, clock } = wiring;
@@ -150,7 +150,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
     }),
     dial(address, events) {
       // Only a standby dials another master.
-      compileLeaderSchemas();
+      warmUp();
       return peerDial(wiring)(nearest(address), events);
     },
     onLeaderGone: (term) => parts().leadership.gone(term),

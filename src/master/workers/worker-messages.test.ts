@@ -4,7 +4,7 @@ import { packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
 import { dataOffer } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
 import { checkMessage, MessageError } from "../access/sockets/check-message.ts";
-import { compileLeaderSchemas, WorkerMessages } from "./worker-messages.ts";
+import { WorkerMessages } from "./worker-messages.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const hashes = packHashes([hash]);
@@ -36,10 +36,6 @@ test("a list needs one size for each hash, and an offer needs a port", () => {
   expect(() => check({ ...have, sizes: [1, 2] })).toThrow("one size for each hash");
   checkOffer({ port: 7421, room });
   for (const port of [0, 65_536, "80"]) expect(() => checkOffer({ port, room })).toThrow("port");
-});
-
-test("a standby can compile the schemas before any worker has registered", () => {
-  expect(compileLeaderSchemas).not.toThrow();
 });
 
 test("a message keeps its bytes, and the fields of a newer version", () => {

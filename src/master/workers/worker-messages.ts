@@ -76,18 +76,12 @@ export class WorkerMessages {
   }
 }
 
-let areCompiled = false;
-
-/**
- * zod compiles a schema on its first use. For the messages that a new leader receives first, that would add 30 ms to a
- * failover, so a standby uses them once in advance.
- */
-export function compileLeaderSchemas(): void {
-  if (areCompiled) return;
-  areCompiled = true;
+/** Uses the schemas of the messages that a new leader receives first. */
+export function warmUpWorkerSchemas(): void {
   const { register, progress, report } = fromWorker;
   for (const schema of [register, progress, report]) isValid(schema, undefined);
-  parseManifest({ app: "a", version: "1", tasks: [{ name: "a" }] });
+  const task = { name: "a", needs: {}, timeouts: {}, retry: {} };
+  parseManifest({ app: "a", version: "1", tasks: [task] });
 }
 
 function checkRegister(register: WorkerRegister, first: WorkerHello | undefined): void {

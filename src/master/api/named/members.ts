@@ -131,6 +131,13 @@ export function readMembers(
   });
 }
 
+/** Parses a typical job and discards it. */
+export function warmUpEnqueue(): void {
+  parseBody(bodySchema, { jobs: [null] });
+  const job = { task: "a", id: "a", input: {}, labels: { a: "a" }, priority: 1 };
+  readMember(asGiven(job), { wall: 0, policies: new Map() });
+}
+
 interface Jobs {
   readonly jobs: readonly unknown[];
 }
