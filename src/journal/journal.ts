@@ -132,6 +132,8 @@ export interface Journal extends AsyncDisposable {
   readonly inlineBytesMax: number;
   /** Stores a batch at `expected` + 1 if that index is next and no newer term has written. */
   append(expected: number, batch: EncodedBatch): Promise<AppendResult>;
+  /** Starts to open the connection for an append that is likely to follow. Absent if appends have none of their own. */
+  prepareAppend?(): void;
   /** The batch at an index, or undefined above the head and below the trim point. */
   read(index: number): Promise<StoredBatch | undefined>;
   /**

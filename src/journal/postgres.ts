@@ -152,6 +152,16 @@ class PostgresJournal implements Journal {
     return await this.#sent.result;
   }
 
+  /**
+   * A standby does not open this connection at its start. It could die unnoticed in a failover of the database, and the
+   * election would then wait for a timeout.
+   */
+  prepareAppend(): void {
+    this.database.prepareAppend().catch(() => {
+      // The append connects again, and reports its own failure.
+    });
+  }
+
   async #insert(batch: EncodedBatch): Promise<AppendResult> {
     const { journalId, index } = batch;
     try {

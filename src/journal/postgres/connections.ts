@@ -52,29 +52,38 @@ export function connect(logins: Logins<PostgresConfig>, clock: Clock): Database 
     bulk: (statement) => bulk.call({ opening: reading(bulkCallMs), statement }),
     write: (statement) => bulk.call({ opening: writing, statement: sql`${lock}; ${statement}` }),
     append: (statement) => appends.call({ opening: limited(callMs), statement }),
-    callAppend: appendCaller(appends, server),
+    ...appendCalls(appends, server),
     async [Symbol.asyncDispose]() {
       for (const connection of [appends, reads, bulk]) connection.close();
     },
   };
 }
 
-function appendCaller(connection: Connection, server: Server): Database["callAppend"] {
-  const { schema } = server;
+function appendCalls(
+  connection: Connection,
+  { schema }: Server,
+): Pick<Database, "callAppend" | "prepareAppend"> {
   const name = sql`${schema}.append`;
   const direct = new WeakMap<Client, Predicate | undefined>();
-  return (values) =>
-    connection.use(async (client) => {
-      if (!direct.has(client)) {
-        const oid = await findFunction(client, name, callMs);
-        direct.set(client, oid === undefined ? undefined : openPredicate(client, oid, name));
-      }
-      const call = direct.get(client);
-      if (call) return call(values);
-      // A row without columns is the shortest response, and a call in FROM would take longer to plan and run.
-      const statement = sql`select where ${name}(${values})`;
-      return (await send(client, schema, { opening: limited(callMs), statement }))?.length === 1;
-    });
+  const lookUp = async (client: Client): Promise<void> => {
+    const oid = await findFunction(client, name, callMs);
+    direct.set(client, oid === undefined ? undefined : openPredicate(client, oid, name));
+  };
+  return {
+    prepareAppend: () =>
+      connection.use(async (client) => {
+        if (!direct.has(client)) await lookUp(client);
+      }),
+    callAppend: (values) =>
+      connection.use(async (client) => {
+        if (!direct.has(client)) await lookUp(client);
+        const call = direct.get(client);
+        if (call) return call(values);
+        // A row without columns is the shortest response, and a call in FROM would take longer to plan and run.
+        const statement = sql`select where ${name}(${values})`;
+        return (await send(client, schema, { opening: limited(callMs), statement }))?.length === 1;
+      }),
+  };
 }
 
 /** A replica refuses `read write`, so nothing stale is read. The rest overrides the role's defaults. */

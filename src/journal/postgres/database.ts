@@ -34,6 +34,8 @@ export interface Database extends AsyncDisposable {
   append<Row>(statement: Sql): Promise<Row[]>;
   /** Calls the function `append` (batches.ts) on that same connection. */
   callAppend(values: readonly Argument[]): Promise<boolean>;
+  /** Opens that connection and looks up the function, unless a call has already done so. */
+  prepareAppend(): Promise<void>;
 }
 
 /** How long a failure or a warning is reported after it last occurred. */

@@ -135,25 +135,17 @@ function peersPorts(wiring: Wiring): PeersPorts {
     leads: () => (loop.leads ? loop.peek(({ term }) => term) : 0),
     term: () => loop.peek(({ term }) => term),
     level: () => loop.peek(({ featureLevel }) => featureLevel),
-    standing: () => ({
-      applied: loop.durableIndex,
-      watermark: stores.archive.watermark,
-      snapshot: stores.snapshots.newest,
-      doubts: loop.disputedIndex,
-      wall: clock.wall(),
-      troubles: parts().health.monitor.offered(),
-      ...(parts().lostCommits.offered && { lost: parts().lostCommits.offered }),
-      ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
-      ...offeredReach(parts()),
-      memoryBytes: parts().memory.own.bytes,
-      heapBytes: parts().memory.own.heapBytes,
-    }),
+    standing: () => standingOf(wiring),
     dial(address, events) {
       // Only a standby dials another master.
       warmUp();
       return peerDial(wiring)(nearest(address), events);
     },
-    onLeaderGone: (term) => parts().leadership.gone(term),
+    onLeaderGone: (term) => {
+      // The election's connection opens during the reads that precede it.
+      stores.journal.prepareAppend?.();
+      parts().leadership.gone(term);
+    },
     onFollowing: (isConnected) => {
       const { isolationWatch, presence } = parts();
       // An announcement in the database serves as well as a connection.
@@ -186,6 +178,23 @@ function peersPorts(wiring: Wiring): PeersPorts {
       log.error("the master at the leader's address rejected this master", { code, why });
       parts().leadership.refused(code);
     },
+  };
+}
+
+function standingOf({ stores, loop, clock, parts }: Wiring): ReturnType<PeersPorts["standing"]> {
+  const { health, lostCommits, repair, memory } = parts();
+  return {
+    applied: loop.durableIndex,
+    watermark: stores.archive.watermark,
+    snapshot: stores.snapshots.newest,
+    doubts: loop.disputedIndex,
+    wall: clock.wall(),
+    troubles: health.monitor.offered(),
+    ...(lostCommits.offered && { lost: lostCommits.offered }),
+    ...(repair.gaps && { gaps: repair.gaps }),
+    ...offeredReach(parts()),
+    memoryBytes: memory.own.bytes,
+    heapBytes: memory.own.heapBytes,
   };
 }
 

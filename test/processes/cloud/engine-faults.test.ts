@@ -275,6 +275,25 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     });
   });
 
+  test("an append uses the connection that was prepared for it, and a failed preparation does not fail it", async () => {
+    const { journal, database } = await opened();
+    const before = database.connects;
+    journal.prepareAppend?.();
+    await until(() => database.connects === before + 1);
+    const first = nextBatch(journal, emptyHead);
+    expect(await journal.append(0, first)).toEqual({ kind: "appended" });
+    expect(database.connects).toBe(before + 1);
+
+    const { journal: other } = await opened({ schema: database.schemaName });
+    const second = nextBatch(other, await other.head());
+    let queries = 0;
+    interceptQueries(() => {
+      if (++queries === 1) throw new Error("the connection was reset");
+    });
+    other.prepareAppend?.();
+    expect(await other.append(1, second)).toEqual({ kind: "appended" });
+  });
+
   test("a tracer finds a callback in every function call", async () => {
     const callbacks: string[] = [];
     interceptQueries((query) => {
