@@ -138,9 +138,10 @@ export interface UnreadRows {
   readonly last: number;
 }
 
-/** What decides the tenant of a row's job. */
+/** What decides the tenant and the labels of a row's job. */
 export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
-  /** The JSON of these three options. */
+  /** The JSON of these four options. */
+  readonly labels: string | null;
   readonly tenant: string | null;
   readonly sender: string | null;
   readonly senderTenant: string | null;
@@ -150,6 +151,10 @@ export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
 
 /** For each task, the field of its input that it takes a key from. */
 type KeyFields = readonly { readonly task: string; readonly field: string }[];
+
+/** A refused row is retried unless it is set aside. */
+const rowsOfKind = { refused: sql`retry > '-infinity'`, retried: sql`isfinite(retry)` };
+export type RowKind = keyof typeof rowsOfKind;
 
 const ownersAtOnce = 2_000;
 
@@ -300,11 +305,12 @@ export class OutboxTable {
   }
 
   /** Yields all rows, a page at a time, and each once for every field of its task. Rows may be removed in between. */
-  async *owners(tenantFields: KeyFields, only?: "refused"): AsyncIterable<readonly RowOwner[]> {
-    const among = only ? sql`retry > '-infinity'` : sql`true`;
+  async *owners(tenantFields: KeyFields, only?: RowKind): AsyncIterable<readonly RowOwner[]> {
+    const among = only ? rowsOfKind[only] : sql`true`;
     for (let after = "0".repeat(32); ;) {
       const rows = await this.#database.bulk<RowOwner>(sql`
         select replace(row_id::text, '-', '') as row, task, ${keyedInput} as input,
+          ${fieldOf(sql`options`, sql`'labels'`)} as labels,
           ${fieldOf(sql`options`, sql`'tenant'`)} as tenant,
           ${fieldOf(sql`options`, sql`'sender'`)} as sender,
           ${fieldOf(sql`options`, sql`'senderTenant'`)} as "senderTenant"

@@ -160,7 +160,7 @@ export const jobRoutes = {
       reason,
       skipCleanup: z.boolean().optional().meta({
         description:
-          "Skips the jobs that are already being stopped, and the calling task's job and its ancestors.",
+          "Skips the jobs that are already being stopped, and the calling task's job and its ancestors. Its dry run without a limit fails while refused rows of the outbox match.",
       }),
     }),
     answer: bulkSchema,

@@ -169,6 +169,19 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     await where("n0").cancel(patient);
   });
 
+  test("a cancel of a selection does not succeed while a refused row would still become its job", async () => {
+    const producer = createProducer({ skein });
+    await run(jobs.sql("echo", 1, { tenant: "t4", delay: "1h" }));
+    await run(jobs.sql("undeployed", 1, { tenant: "t4", labels: { order: "7" } }));
+    await expect.poll(rows).toMatchObject([{ code: "unknown_task" }]);
+    for (const selection of [{ tenant: "t4" }, { labels: { order: 7 } }])
+      await expect(producer.where(selection).cancel()).rejects.toThrow("1 matching row");
+    expect(await producer.where({ tenant: "t4", state: "cancelled" }).count()).toBe(1);
+    for (const other of [{ tenant: "t5" }, { tenant: "t4", task: "echo" }])
+      expect(await producer.where(other).cancel()).toMatchObject({ done: 0 });
+    await db.query('delete from "user".outbox');
+  });
+
   test("rows with an ordered key are queued in their order, and one without hold is accepted too", async () => {
     const concurrency = { key: "7", hold: true };
     await run(jobs.sql("echo", 0, { id: "front", concurrency, delay: "1h" }));

@@ -21,6 +21,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { plural } from "../../../text/format.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
+import { countRetriedRows } from "../../controllers/erasure/outbox-rows.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -108,7 +109,12 @@ export async function handleCancelJobs(
   // The dry run has already returned the notes that cover all parts.
   const isPart = body.limit !== undefined && !body.dryRun;
   const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
-  const note = joined(selected.note, leftFailed(left), sparedUndos(spared));
+  const rows =
+    body.limit === undefined ? await refusedRows(context, actor, body.filter) : undefined;
+  // This is the dry run with which a client ends the cancel of a selection, so its jobs are cancelled by now.
+  if (rows && body.skipCleanup && body.dryRun) throw rows;
+  const ofRows = rows && `${rows.message} ${rows.hint}`;
+  const note = joined(selected.note, leftFailed(left), sparedUndos(spared), ofRows);
   if (body.dryRun) return { ...planned(await withTenants(context, fitting)), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
     await cancel(context, { job, actor, said: body.reason }).catch((error: unknown) => {
@@ -128,6 +134,16 @@ export async function handleCancelJobs(
     ? (await fittingJobs(context, actor, since, submitted)).fitting.toReversed()
     : [];
   return { ...view, note: joined(note, stillComing(later)) };
+}
+
+/** A row that the leader has refused, as when it is full, would otherwise run after its cancel has reported success. */
+async function refusedRows({ master, clock }: ApiContext, actor: Bearer, filter: string) {
+  const terms = [...parseFilter("jobs", filter, clock.wall()), ...ownTerms(actor)];
+  const rows = await countRetriedRows(master, terms);
+  if (rows === 0) return undefined;
+  const message = `The cancel does not reach ${plural(rows, "matching row")} of the outbox, which the leader has refused so far and will retry.`;
+  const hint = "Delete such rows from the table `outbox`, or cancel again once they are jobs.";
+  return new SkeinError("conflict", message, { hint });
 }
 
 export function isUndo({ task }: Pick<Match, "task">): boolean {

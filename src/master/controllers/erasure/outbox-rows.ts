@@ -1,13 +1,15 @@
-// Finds the rows of the outbox that would become jobs of a tenant, including the refused ones.
+// Finds the rows of the outbox that would become jobs of a tenant or of a selection, including the refused ones.
 
 import type { State } from "../../../core/state.ts";
 import type { Erasure, ErasureTarget } from "../../../core/tenancy/erasure.ts";
 import { isUndoWork } from "../../../core/tenancy/fence.ts";
 import type { JobOutline } from "../../../core/tenancy/inheritance.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
-import { OutboxTable, type RowOwner } from "../../../journal/postgres/outbox.ts";
+import { OutboxTable, type RowKind, type RowOwner } from "../../../journal/postgres/outbox.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { JsonNumber, parseExact } from "../../../text/exact-json.ts";
+import { holds, labelOf, type Term } from "../../../protocol/filter.ts";
+import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
@@ -55,7 +57,38 @@ export async function countRows(master: Parts, target: ErasureTarget): Promise<n
   return found;
 }
 
-async function* rowsOf({ journal, loop }: Parts, target: ErasureTarget, only?: "refused") {
+/**
+ * Counts the refused rows that will be retried, and whose jobs the terms would select by their tenant or labels. Terms
+ * that a row cannot answer are taken to hold, but a row is in no state.
+ */
+export async function countRetriedRows(master: Parts, terms: readonly Term[]): Promise<number> {
+  const isOfOwner = ({ field }: Term) => field === "tenant" || field.startsWith(labelPrefix);
+  const hasState = terms.some(({ field, not }) => !not && (field === "state" || field === "phase"));
+  if (hasState || !terms.some(isOfOwner)) return 0;
+  const known = terms.filter((one) => isOfOwner(one) || ["task", "app"].includes(one.field));
+  const matches = (state: State, row: RowOwner) => {
+    const receivers = receiversOf(state, row.task);
+    const values: Record<string, string[]> = {
+      tenant: tenantsOf(state, row),
+      task: [row.task, ...receivers.map(({ name }) => name)],
+      app: receivers.length > 0 ? receivers.map(({ app }) => app) : [...state.apps.keys()],
+    };
+    return holds(known, (field) => values[field] ?? labelOf(labelsOf(row), field));
+  };
+  let found = 0;
+  for await (const { rows } of rowsWhere(master, matches, "retried")) found += rows.length;
+  return found;
+}
+
+function rowsOf(master: Parts, target: ErasureTarget, only?: RowKind) {
+  return rowsWhere(master, (state, row) => belongsTo(state, target, row), only);
+}
+
+async function* rowsWhere(
+  { journal, loop }: Parts,
+  test: (state: State, row: RowOwner) => boolean,
+  only?: RowKind,
+) {
   const database = databaseOf(journal);
   if (!database) return;
   const table = new OutboxTable(database);
@@ -67,7 +100,7 @@ async function* rowsOf({ journal, loop }: Parts, target: ErasureTarget, only?: "
     ),
   );
   for await (const page of table.owners(fields, only)) {
-    const own = loop.peek((state) => page.filter((one) => belongsTo(state, target, one)));
+    const own = loop.peek((state) => page.filter((one) => test(state, one)));
     yield { table, rows: [...new Map(own.map((one) => [one.row, one])).values()] };
   }
 }
@@ -78,7 +111,7 @@ function receiversOf({ definitions, topics }: State, address: string) {
   const all = definition
     ? [{ task: definition.task, app: definition.app.name }]
     : [...(topics.get(topicAt(address) ?? "")?.subscriptions.values() ?? [])];
-  return all.map(({ task, app }) => ({ app, source: task.keysFrom?.tenant }));
+  return all.map(({ task, app }) => ({ name: task.name, app, source: task.keysFrom?.tenant }));
 }
 
 /** An app's erasure leaves a row that another app may be waiting for. */
@@ -86,13 +119,28 @@ function belongsTo(state: State, { tenant, app }: ErasureTarget, row: RowOwner):
   const receivers = receiversOf(state, row.task);
   const isShared =
     receivers.length === 0 ? state.apps.size > 1 : receivers.some((one) => one.app !== app);
-  if (app !== null && isShared) return false;
+  return (app === null || !isShared) && tenantsOf(state, row).includes(tenant);
+}
+
+function tenantsOf(state: State, row: RowOwner): string[] {
   const given = textOf(row.tenant);
-  if (given !== undefined) return given === tenant;
+  if (given !== undefined) return [given];
+  const receivers = receiversOf(state, row.task);
   const sources = receivers.length === 0 ? [undefined] : receivers.map(({ source }) => source);
-  return sources.some(
-    (one) => (one ? tenantIn(one, row.input) : textOf(row.senderTenant)) === tenant,
+  return sources.flatMap(
+    (one) => (one ? tenantIn(one, row.input) : textOf(row.senderTenant)) ?? [],
   );
+}
+
+function labelsOf({ labels }: RowOwner): Record<string, string> {
+  try {
+    const entries = Object.entries(Object(parseExact(labels ?? "{}")));
+    const text = (value: unknown) => (value instanceof JsonNumber ? value.text : String(value));
+    return Object.fromEntries(entries.map(([name, value]) => [name, text(value)]));
+  } catch {
+    // The JSON was truncated.
+    return {};
+  }
 }
 
 /** Reads a row's option in the same way as the leader does when it enqueues the row. */
