@@ -53,7 +53,7 @@ export interface BatchContext<Setup = undefined>
   readonly signal: AbortSignal;
   /** The tenant of all inputs, if they have one. It is always undefined with `mixTenants`. */
   readonly tenant: string | undefined;
-  /** A UUID for this list of inputs. It stays the same until `run` has returned their outcomes, in retries and restarts. */
+  /** A UUID for this list of inputs. It stays the same until `run` has returned their outcomes, in retries and restarts. If `run` reads it and never returns, a manual retry of those inputs needs `force`. */
   readonly idempotencyKey: string;
   /** The job of each input, in the same order. */
   readonly members: readonly BatchMember[];

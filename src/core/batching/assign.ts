@@ -79,7 +79,7 @@ export function failIfUnrepeatable(turn: Turn, { job, task, worker }: BatchHead)
   const error = asciiJson({
     name: "SkeinError",
     message: `Its interrupted batch cannot run again with the same inputs and key, because a deploy has ${cause}.`,
-    hint: "Check whether the earlier request took effect. If it did not, retry the job, which then joins a new batch.",
+    hint: "Check whether the earlier request took effect. If it did not, retry the job with --force, and it joins a new batch.",
   });
   endInvitations(state, job.number, -1);
   for (const [number, own] of unfinishedMembers(state, batch))

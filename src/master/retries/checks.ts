@@ -16,18 +16,13 @@ import { verdict, type Risk } from "../lineage/verdict.ts";
 import type { JobJson } from "../storage/archive/job-json.ts";
 import type { Master } from "../wiring/parts.ts";
 import { jobIsGone } from "../storage/store-error.ts";
+import { risksOfBatchKeys } from "./batch-keys.ts";
 import { leftBranchesOf, risksOfBranches } from "./branches.ts";
 import { loadForRetry } from "./findings.ts";
 import { lostRetryWarning } from "./lost-retries.ts";
 import { planRetry, type RetryPlan } from "./plan.ts";
 import { Repeats } from "./repeats.ts";
-import {
-  heldTasksWithSteps,
-  refuseFutile,
-  replayOf,
-  replayWarning,
-  type Replay,
-} from "./replays.ts";
+import { heldTasksToCheck, refuseFutile, replayOf, replayWarning, type Replay } from "./replays.ts";
 import { checkChildren } from "./runs.ts";
 import { producerWaitMs, StillStopping } from "./stopping.ts";
 
@@ -82,9 +77,10 @@ export async function planAndCheck(
   const ofChildren = await checkChildren(master, plan, lineage);
   const otherRun = early.risks.find((risk) => risk.otherRun)?.otherRun;
   const ofOtherRun = otherRun ? await Repeats.ofOtherRun(master, source, otherRun) : [];
+  const ofBatches = await risksOfBatchKeys(master, source, tasks);
   const late = judge();
   if (late.refusal) throw toError(late.refusal);
-  const risks = [...risksOfPlan(plan), ...ofChildren, ...late.risks, ...ofOtherRun];
+  const risks = [...risksOfPlan(plan), ...ofChildren, ...ofBatches, ...late.risks, ...ofOtherRun];
   requireForce(source, risks, request);
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
@@ -123,13 +119,13 @@ export async function checkHeld(
   source: JobJson,
   request: Pick<RetryChecks, "force" | "isBulk"> & { readonly task?: number },
 ): Promise<string[]> {
-  const tasks = heldTasksWithSteps(master, source).filter((one) => one === (request.task ?? one));
+  const tasks = heldTasksToCheck(master, source).filter((one) => one === (request.task ?? one));
   const branches = [];
   for (const task of tasks) {
     const records = await master.archive.steps(source.number, task, 0);
     branches.push(...(await leftBranchesOf(master, { job: source.number, task }, records)));
   }
-  const risks = risksOfBranches(branches);
+  const risks = [...risksOfBranches(branches), ...(await risksOfBatchKeys(master, source, tasks))];
   requireForce(source, risks, { ...request, mode: { kind: "resume" } });
   const found = await replayOf(master, source, tasks);
   const replay = found && { ...found, isHeld: true };

@@ -50,11 +50,12 @@ export async function replayOf(
   return { outcomes: first.outcomes, isFutile, ...(found.length < tasks.length && { share }) };
 }
 
-/** All held tasks of a job that has any records. */
-export function heldTasksWithSteps(master: Master, job: Source): Uint32Array {
+/** All held tasks of a job that has any records, or runs in batches. */
+export function heldTasksToCheck(master: Master, job: Source): Uint32Array {
   return master.loop.peek(({ jobs }) => {
     const live = jobs.get(job.number);
-    const all = Uint32Array.from({ length: live?.steps ? live.tasks.count : 0 }, (_, task) => task);
+    const length = live && (live.steps ?? live.spec.batch) ? live.tasks.count : 0;
+    const all = Uint32Array.from({ length }, (_, task) => task);
     return all.filter((task) => live && isHeld(live, task));
   });
 }

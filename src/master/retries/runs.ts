@@ -9,6 +9,7 @@ import type { Lineage } from "../lineage/lineage.ts";
 import { failedTasks } from "../lineage/load.ts";
 import type { Risk } from "../lineage/verdict.ts";
 import type { Master } from "../wiring/parts.ts";
+import { risksOfBatchKeys } from "./batch-keys.ts";
 import { risksOfBranches } from "./branches.ts";
 import { runsOf, type Run } from "./chain.ts";
 import { planRetry, type RetryPlan } from "./plan.ts";
@@ -65,6 +66,7 @@ export async function checkChildren(
     const own = await planChild(master, last, kind);
     const open = own.branches.filter(({ finalError }) => !finalError);
     risks.push(...risksOfBranches(open, `its child ${shortId(last.id)}'s`));
+    risks.push(...(await risksOfBatchKeys(master, last, own.tasks)));
     risks.push(...(await checkChildren(master, own, lineage, { areUndosOwed })));
   }
   return risks;

@@ -7,7 +7,7 @@ export function errorMessage(value: Uint8Array | null): string | undefined {
 
 export function errorField(
   value: Uint8Array | null,
-  field: "name" | "message" | "endedBy",
+  field: "name" | "message" | "endedBy" | "usedBatchKey",
 ): string | undefined {
   if (value === null || value.length === 0) return undefined;
   try {

@@ -23,6 +23,7 @@ export interface JobHead
   /** Its concurrency key is an ordered key. */
   readonly isOrdered?: true;
   readonly isUnique?: true;
+  readonly isBatched?: true;
   readonly hasUpstream?: true;
   /** The seed of its step keys, unless that is its id. */
   readonly seed?: string;
@@ -44,7 +45,7 @@ export interface HeadSource
     Loose<Pick<JobJson, Marks | "children" | "incomplete">> {
   readonly spec: Pick<JobSpec, "task" | "by" | "code"> &
     Loose<
-      Pick<JobSpec, "serves" | "origin" | "unique" | "after" | OwnOfSpec> & {
+      Pick<JobSpec, "serves" | "origin" | "unique" | "batch" | "after" | OwnOfSpec> & {
         concurrency: { key: string; hold?: boolean | undefined } | null;
       }
     >;
@@ -77,6 +78,7 @@ export function headOf(job: HeadSource, createdWall: number, bytes?: number): Jo
   if (spec.concurrency) head.concurrencyKey = spec.concurrency.key;
   if (spec.concurrency?.hold) head.isOrdered = true;
   if (spec.unique !== undefined) head.isUnique = true;
+  if (spec.batch) head.isBatched = true;
   if (spec.after?.length) head.hasUpstream = true;
   // A command has no step keys, so it shares none.
   if (code.kind !== "command" && spec.origin?.seed) head.seed = spec.origin.seed;

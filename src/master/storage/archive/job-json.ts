@@ -175,7 +175,7 @@ export function narrowJob(
   // `factsOf` wrote these.
   const own = JSON.parse(facts.own) as StoredOwn;
   const progress = JSON.parse(facts.progress) as Progress;
-  const { task, by, code, serves, concurrency } = kind;
+  const { task, by, code, serves, concurrency, batch } = kind;
   const { childOf, undoOf, retryOf, tenant, callKey, origin, unique, after, key = "" } = own;
   const { callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure } = own;
   const { 0: state, 1: tasks, 7: succeeded, 15: rare } = progress;
@@ -185,7 +185,7 @@ export function narrowJob(
     children: rare?.children, incomplete: rare?.incomplete,
     callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure,
     spec: {
-      task, by, code, serves, childOf, undoOf, retryOf, tenant, callKey, origin, unique, after,
+      task, by, code, serves, childOf, undoOf, retryOf, tenant, callKey, origin, unique, after, batch,
       concurrency: concurrency && { key, hold: concurrency.hold },
     },
   };

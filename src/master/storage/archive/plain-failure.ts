@@ -28,7 +28,7 @@ export function isPlainFailure(job: JobHead, task: TaskLookups): boolean {
   if (job.childOf || job.undoOf || job.retryOf || job.hasChildren || job.isInvoked) return false;
   if (job.retriedBy || job.replacedBy || job.idReusedBy || job.isCancelledLate) return false;
   if (job.isIncomplete || job.isUnique || job.hasUpstream || job.serves) return false;
-  if (task.hasRecords()) return false;
+  if (job.isBatched || task.hasRecords()) return false;
   const code = task.code();
   return code !== undefined && code !== endReasons.markedFailed.code;
 }

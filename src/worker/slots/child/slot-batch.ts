@@ -6,7 +6,7 @@ import { stepKey } from "../../../hashes/step-key.ts";
 import { validateJson } from "../../../values/validate-json.ts";
 import { asInput, codecMark } from "../../../values/codec.ts";
 import type { SlotGive } from "../common/wire.ts";
-import { endReason, endReasons } from "../../../protocol/model.ts";
+import { endReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import { outcomesOf, refusedInBatch } from "../common/batch-outcomes.ts";
 import { issuesText } from "../common/input-issues.ts";
 import { errorJson, toTaskError } from "../../outcomes/task-errors.ts";
@@ -67,11 +67,9 @@ export function batchOfOne(attempt: RunnerAttempt, input: string): RunnerBatch {
     input,
     attempt,
   };
-  return {
-    seed: effectKeyOf(attempt, "batch"),
-    members: [member],
-    others: [],
-  };
+  // The input is alone in every retry of its job too, so the key can outlast that job.
+  const key = effectKeyOf(attempt, "batch of one");
+  return { seed: key, key, members: [member], others: [] };
 }
 
 /** Never rejects. */
@@ -87,7 +85,7 @@ export async function runBatch(
   const valid = all.filter(({ fault }) => fault === undefined);
   const names = valid.map(({ jobId, task }) => `${jobId}/${task}`);
   // One key must never identify two different lists of inputs, whatever the reason that an input was removed.
-  batch.key = stepKey({ seed: batch.seed, task: 0 }, names.join());
+  batch.key ??= stepKey({ seed: batch.seed, task: 0 }, names.join());
   for (const { attempt, value } of valid) {
     if (attempt) attempt.startedAt = head.startedAt;
     if (attempt) host.watcher?.started(attempt, value);
@@ -96,6 +94,7 @@ export async function runBatch(
   const end = isWanted ? await call(host, ready, head, { valid, ports }) : { outcomes: [] };
   if (batch.notifying) await untilNotified(batch.notifying);
   batch.others = [];
+  const mark = { usedBatchKey: batch.isKeyUsed === true };
   let next = 0;
   for (const member of all) {
     const { attempt, fault } = member;
@@ -105,9 +104,9 @@ export async function runBatch(
     if (attempt.discardCode !== undefined) discard(host, attempt, attempt.discardCode);
     else if (fault !== undefined)
       host.end(attempt, endReasons.badInput.code, errorJson({ name: "BadInput", message: fault }));
-    else if ("error" in end) fail(host, attempt, end.error, {});
+    else if ("error" in end) fail(host, attempt, end.error, mark);
     else if (outcome?.status === "rejected")
-      fail(host, attempt, outcome.reason, { isOfInput: true });
+      fail(host, attempt, outcome.reason, { isOfInput: true, ...mark });
     else ports.succeed(attempt, outcome?.value);
   }
 }
@@ -187,7 +186,14 @@ function contextOf(
       sendProgress(host, attempt, percent, message === undefined ? message : String(message));
     }
   };
-  const own = { idempotencyKey: head.batch?.key, members, ...refusedInBatch(ready.task.name) };
+  Object.defineProperty(context, "idempotencyKey", {
+    enumerable: true,
+    get() {
+      if (head.batch) head.batch.isKeyUsed = true;
+      return head.batch?.key;
+    },
+  });
+  const own = { members, ...refusedInBatch(ready.task.name) };
   return Object.assign(context, own, { progress, setCost: setCostOf(host, head, ready.task) });
 }
 
@@ -195,7 +201,7 @@ function fail(
   host: AttemptHost,
   attempt: RunnerAttempt,
   thrown: unknown,
-  mark: { isOfInput?: true },
+  mark: Pick<TaskError, "isOfInput" | "usedBatchKey">,
 ) {
   const { code, error } = failureOf(thrown, attempt.job, host.scope);
   host.watcher?.settled(attempt, { error: thrown });

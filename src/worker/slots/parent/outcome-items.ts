@@ -107,7 +107,7 @@ function badResultItem(entry: SentAttempt, why: string, micros: number): SlotOut
   return errorItem(entry, endReasons.badResult.code, { name: "BadResult", message }, micros);
 }
 
-/** The verdict as an error. A command's exit status and last output are preserved. */
+/** The verdict as an error. A command's exit status and last output are preserved, and so is a batch's use of its key. */
 function verdictError({ verdict }: SentAttempt, row: Row): TaskError {
   const said = readError(row.value);
   return {
@@ -116,6 +116,7 @@ function verdictError({ verdict }: SentAttempt, row: Row): TaskError {
     ...(said.tail === undefined ? {} : { tail: said.tail }),
     ...(said.signal === undefined ? {} : { signal: said.signal }),
     ...(said.exitCode === undefined ? {} : { exitCode: said.exitCode }),
+    ...(said.usedBatchKey === undefined ? {} : { usedBatchKey: said.usedBatchKey }),
   };
 }
 

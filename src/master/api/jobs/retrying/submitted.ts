@@ -28,6 +28,7 @@ import { withFiles } from "../../../../protocol/lines.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
+import { risksOfBatchKeys } from "../../../retries/batch-keys.ts";
 import { runsOf, type Run } from "../../../retries/chain.ts";
 import { plannedSpec, planRetry, type RetryPlan } from "../../../retries/plan.ts";
 import { StillStopping, whenStopped } from "../../../retries/stopping.ts";
@@ -82,10 +83,13 @@ async function earlierRuns(
   // Only a forced retry runs such a child again, so its failure stands (Q26).
   if (await decisionOn(master.archive, last)) return { first, term, run: last.number };
   const { plan } = await planRun(master, last.id);
-  // The retry that has inherited a child was checked for its branches, but a next attempt was not.
+  // The retry that has inherited a child was checked for its branches and batches, but a next attempt was not.
   const isUnchecked = last.number > (parent?.job ?? 0);
-  const hasOpenBranch = isUnchecked && plan.branches.some(({ finalError }) => !finalError);
-  if (plan.repeats.length > 0 || hasOpenBranch) return { first, term, run: last.number };
+  const needsForce =
+    isUnchecked &&
+    (plan.branches.some(({ finalError }) => !finalError) ||
+      (await risksOfBatchKeys(master, last, plan.tasks)).length > 0);
+  if (plan.repeats.length > 0 || needsForce) return { first, term, run: last.number };
   // A command has no keys, but the core holds back only a child with an origin.
   const origin = plan.origin ?? { seed: first };
   const all = [original, ...retries].map(({ number }) => number);
