@@ -19,3 +19,8 @@ export function receivedRows(state: State): string[] {
   const receipts = state.clients.get(outboxClient)?.recent.values() ?? [];
   return Array.from(receipts, ({ fingerprint }) => fingerprint);
 }
+
+/** Whether a row has ever become a job. The last receipts never expire. */
+export function hasUsedOutbox(state: State): boolean {
+  return state.clients.has(outboxClient);
+}

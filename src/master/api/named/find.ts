@@ -3,8 +3,10 @@
 import { appOfJob } from "../../../core/apps/scope.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import { hasUsedOutbox } from "../../../core/ids/outbox.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
+import { generatedAt } from "../../../protocol/apps/generated-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isEndState, type JobState } from "../../../protocol/model.ts";
 import { addressOf, messageOfJob } from "../../../protocol/model/topics.ts";
@@ -74,7 +76,7 @@ export async function findVisible(
   callers: readonly CallerRef[],
   detail?: CallerDetail,
 ): Promise<(FoundJob | undefined)[]> {
-  const all = await findCommitted(context.master, callers, detail);
+  const all = await findCommitted(context, callers, detail);
   if (!scope) return all;
   const visible = all.map(async (job) => {
     if (job?.row) return appOfJob(specOfRow(job.row)) === scope.app ? job : undefined;
@@ -91,15 +93,26 @@ export async function findVisible(
 /**
  * A committed row of the outbox may be about to reuse the id of an ended job. Its sender means the new job, and must
  * not get the earlier one's result, or have its cancel applied to that job.
+ *
+ * That costs a query. A cluster that has never used the outbox is spared it for generated ids, and does not depend on it.
  */
-async function findCommitted(master: Master, callers: readonly CallerRef[], detail?: CallerDetail) {
+async function findCommitted(
+  { master, clock }: ApiContext,
+  callers: readonly CallerRef[],
+  detail?: CallerDetail,
+) {
   const { committedJobs, loop, archive } = master;
   if (committedJobs) {
-    const mayHaveEnded = (caller: CallerRef) => {
+    const isInUse = loop.peek(hasUsedOutbox);
+    const mayBeReused = (caller: CallerRef) => {
+      if (!isInUse && generatedAt(caller.id, clock.wall()) !== undefined) return false;
       const job = loop.peek((state) => jobOfCaller(state, caller.task, caller.id));
       return job ? isEndState(foundOf(job).state) : archive.mayHave(caller);
     };
-    await Promise.all(callers.filter(mayHaveEnded).map((one) => committedJobs.drained(one)));
+    const drained = async (caller: CallerRef) => {
+      if (isInUse || (await committedJobs.seesReuse(caller))) await committedJobs.drained(caller);
+    };
+    await Promise.all(callers.filter(mayBeReused).map(drained));
   }
   return findAll(master, callers, detail);
 }

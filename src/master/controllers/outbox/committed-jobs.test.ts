@@ -42,6 +42,17 @@ test("an id is drained once its rows are gone, and a refused row does not count"
   expect(nextRound).toHaveBeenCalledTimes(2);
 });
 
+test("a look for a reuse neither fails nor hangs with the database", async () => {
+  const { clock, waiting, committed } = outbox();
+  expect(await committed.seesReuse(caller)).toBe(true);
+  waiting.mockRejectedValueOnce(new Error("permission denied"));
+  expect(await committed.seesReuse(caller)).toBe(false);
+  waiting.mockReturnValueOnce(new Promise(() => {}));
+  const seeing = committed.seesReuse(caller);
+  clock.pass(60_000);
+  expect(await seeing).toBe(false);
+});
+
 test("catching up waits for the rows that are already committed, and not for later ones", async () => {
   const { unread, nextRound, committed } = outbox();
   nextRound.mockResolvedValue();

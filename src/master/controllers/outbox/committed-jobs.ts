@@ -25,6 +25,7 @@ interface Lookup {
 
 /** After this long, the client gets a retryable error. */
 const waitMs = 3_000;
+const promptMs = 1_000;
 /** A query that is this fast needs no pause after it. */
 const fastMs = 20;
 const restFactor = 3;
@@ -72,6 +73,19 @@ export class CommittedJobs {
       await this.#ports.confirmLead();
       await this.#awaitRound(caller, end);
     }
+  }
+
+  /** Whether a row is about to reuse the caller's id. False if the outbox cannot be read promptly. */
+  seesReuse(caller: CallerRef): Promise<boolean> {
+    return new Promise((resolve) => {
+      const cancel = this.#ports.clock.after(promptMs, () => resolve(false));
+      void this.#rowOf(caller)
+        .then(
+          (row) => resolve(row?.mayReuse ?? false),
+          () => resolve(false),
+        )
+        .finally(cancel);
+    });
   }
 
   /** Waits for the rows that are committed now, and not for later ones. @throws SkeinError `not_leading`, `stalled` */
