@@ -18,6 +18,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs, holds, parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
+import { fullStorage } from "../../health/alerts/full-storage.ts";
 import { plural } from "../../../text/format.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
@@ -86,8 +87,10 @@ export async function handleCancelJobs(
   call: Call<"cancelJobs">,
 ): Promise<BulkView> {
   const { bearer: actor, body } = call;
-  // The caller may have just committed one of the jobs that it means.
-  if (body.upTo === undefined) await context.master.committedJobs?.catchUp();
+  // The caller may have just committed one of the jobs that it means. But while storage is full, the outbox may be
+  // unable to drain until this cancel has made room.
+  if (body.upTo === undefined && !fullStorage(context.master))
+    await context.master.committedJobs?.catchUp();
   const thisTry = new BulkTry(context, call);
   const unfinished = [{ states: liveStates, terms: [] }];
   const failed = { states: ["failed"], terms: [fieldIs("replaced", "false")] } as const;
