@@ -1,7 +1,10 @@
+import { hash } from "node:crypto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { dropCallerId, jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import { outboxClient } from "../../../core/ids/outbox.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
+import { generatedId } from "../../../protocol/apps/generated-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -202,10 +205,54 @@ test("no job is created for an id while another master may have the batches that
   world.archive.skipTo(world.archive.added + 1);
   const gaps = vi.spyOn(world.master.repair, "gaps", "get");
   gaps.mockReturnValue({ missing: world.archive.lacks, repair: "pending" });
-  const items = await enqueue(...["known", "7", undefined].map((id) => ({ task: "order", id, input: 1 })));
+  const items = await enqueue(
+    ...["known", "7", undefined].map((id) => ({ task: "order", id, input: 1 })),
+  );
   expect(items.map(({ problem }) => problem?.status)).toEqual([undefined, 503, undefined]);
   gaps.mockReturnValue({ missing: world.archive.lacks, repair: "impossible" });
   expect(await order("7")).toMatchObject({ created: true });
+});
+
+test("an id that was generated after the archive's gap does not wait for the repair", async () => {
+  const generate = () => generatedId(world.clock.wall(), "f".repeat(32));
+  const before = generate();
+  world.archive.skipTo(world.archive.added + 1);
+  const gaps = { missing: world.archive.lacks, repair: "pending" } as const;
+  vi.spyOn(world.master.repair, "gaps", "get").mockReturnValue(gaps);
+  world.clock.skipWall(1_000);
+  await enqueue({ task: "order" });
+  await enqueue({ task: "order" });
+  const ids = [before, generate(), hash("md5", "order 7")];
+  const items = await enqueue(...ids.map((id) => ({ task: "order", id })));
+  expect(items.map(({ problem }) => problem?.status)).toEqual([503, undefined, 503]);
+});
+
+test("a cluster that has never used the outbox reads an ended job without depending on it", async () => {
+  const [drained, seesReuse] = [vi.fn(async () => {}), vi.fn(async () => false)];
+  const ids = [generatedId(world.clock.wall(), "f".repeat(32)), "7"];
+  for (const id of ids) {
+    await order(id, { delay: "1h" });
+    await world.post(`${pathOf(id)}/cancel`, {});
+  }
+  Object.assign(world.master, { committedJobs: { drained, seesReuse } });
+  for (const id of ids) expect(await view(id)).toMatchObject({ state: "cancelled" });
+  expect(seesReuse).toHaveBeenCalledExactlyOnceWith({ task: "order", id: "7" });
+  expect(drained).not.toHaveBeenCalled();
+  world.master.loop.peek(({ clients }) =>
+    vi.spyOn(clients, "has").mockImplementation((client) => client === outboxClient),
+  );
+  for (const id of ids) await view(id);
+  expect(drained).toHaveBeenCalledTimes(2);
+});
+
+test("a cancel by filter does not wait for the outbox while storage is full", async () => {
+  const catchUp = vi.fn(async () => {});
+  Object.assign(world.master, { committedJobs: { catchUp } });
+  const cancel = () => world.post("/v1/jobs:cancel", { filter: "task:order" });
+  await cancel();
+  world.usage.share = 0.9999;
+  expect((await cancel()).status).toBe(200);
+  expect(catchUp).toHaveBeenCalledOnce();
 });
 
 test("a second request for an id waits while the first reads the archive", async () => {

@@ -29,6 +29,7 @@ import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
 import { findArchived, foundOf, type FoundJob } from "./find.ts";
+import { refuseIdsInGap } from "./ids-in-gap.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
 import { findEach, fitForBatch, liveJobOf, mayBeArchived } from "./messages.ts";
@@ -290,10 +291,8 @@ async function decideAll(
     await answerFrom(context, sender, unconfirmed, find(master, unconfirmed));
   }
   // The missing batches may have a job with the id (I2). Once they are lost permanently, nothing is gained by waiting.
-  if (master.archive.lacks.length > 0 && awaitsRepair(master.repair.gaps)) {
-    for (const one of all.filter(isOpen))
-      if (one.reuses === 0 && one.member.id !== undefined) one.answer = unrepaired();
-  }
+  if (master.archive.lacks.length > 0 && awaitsRepair(master.repair.gaps))
+    await refuseIdsInGap(context, all.filter(isOpen));
   const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
@@ -323,14 +322,6 @@ async function decideAll(
   });
   sender.onQueued?.(unanswered.length);
   await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, sender, live)]));
-}
-
-function unrepaired(): SkeinError {
-  const message =
-    "It is unknown whether a job with this id exists, because the archive awaits a repair.";
-  const hint =
-    "Start the masters that are down, and retry the request. `skein status` shows the repair.";
-  return new SkeinError("stalled", message, { hint, retryAfter: 1 });
 }
 
 /** The job that was seen in the state may not have been durable, and may have left since. */

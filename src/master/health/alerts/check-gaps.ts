@@ -47,7 +47,7 @@ export function checkIds(
   if (!leader || time - leader.electedAt > reportedMs) return [];
   const text =
     `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
-    "Enqueues with an id, including all from the SDK, wait for the repair. If that is impossible, a job from that period runs again when its id is re-enqueued.";
+    "Enqueues that pass an id, or come from a task, wait for the repair. If that is impossible, a job from that period runs again when its id is re-enqueued.";
   const hint = "skein master list";
   return [raise("IdsForgotten", text, { about: leader.id, hint, link: "/masters" })];
 }

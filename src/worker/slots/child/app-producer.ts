@@ -6,6 +6,7 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
+import { generatedId } from "../../../protocol/apps/generated-id.ts";
 import { capture } from "../../../values/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -147,7 +148,7 @@ function withId<Job extends JobOptions>(job: Job): Job {
   const random = randomUUID().replaceAll("-", "");
   return {
     ...job,
-    id: job.id === undefined && !job.keepFirst ? random : job.id,
+    id: job.id === undefined && !job.keepFirst ? generatedId(Date.now(), random) : job.id,
     ...(job.reuseId && { callKey: job.callKey ?? random }),
   };
 }
