@@ -28,6 +28,15 @@ async function connected(): Promise<{ master: FakeMaster; skein: Skein }> {
 // These tests cover inputs and outcomes, so they use a command, which needs no bundle.
 const echo: Task<unknown, unknown> = defineCommand({ name: "echo", argv: ["cat"], stdin: "input" });
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i);
+
+it("refuses a plain function in place of a task", async () => {
+  const { skein } = await connected();
+  const plain = (() => 1) as never;
+  const refusal = { code: "invalid", message: "Only a task can be submitted." };
+  await expect(skein.submit(plain, 1)).rejects.toMatchObject(refusal);
+  await expect(skein.run(plain, 1)).rejects.toMatchObject(refusal);
+  await expect(skein.map(plain, [1])).rejects.toMatchObject(refusal);
+});
 async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);

@@ -279,6 +279,20 @@ describe("a detached submit", () => {
     expect(second).toBe(first);
   });
 
+  test("whose source has thrown is refused by its step's next try", async () => {
+    const notify: Program = (ctx, run) => {
+      async function* inputs() {
+        yield 1;
+        await pass("opened");
+        if (run === 1) fail();
+      }
+      const map = async () =>
+        (await ctx.skein.map(ownId, inputs(), { ...later, onJob: () => open("opened") })).id;
+      return ctx.step("notify", map, { retry: { attempts: 2, backoff: 0 } });
+    };
+    await expect(resultOf(notify)).rejects.toThrow(/has not received all of its inputs/);
+  });
+
   test("returns a working handle of the earlier job", async () => {
     const found = await inBothTries(async ({ skein }) => {
       const { id, isNew, job } = await skein.submit(ownId, 0, later);

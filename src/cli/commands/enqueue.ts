@@ -7,6 +7,7 @@ import { toPlain } from "../../values/decode.ts";
 import { encodeValue } from "../../values/encode.ts";
 import { fitsStack } from "../../text/exact-json.ts";
 import { parseDuration } from "../../protocol/units/sizes.ts";
+import { isInCommand } from "../../sdk/submit/parent.ts";
 import { shortId } from "../../text/format.ts";
 import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -14,6 +15,7 @@ import { exactJson, functionInput } from "../inputs/one-input.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, encodingFlag, jsonOption } from "../invocation/options.ts";
 import { parseDatedTime } from "../point-in-time/time-flag.ts";
+import { enqueueOnce } from "../submit/enqueue-once.ts";
 import {
   cacheOptions,
   jobOptions,
@@ -80,8 +82,12 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   // If no cluster is reachable, this fails with the usual advice, and the user knows that no job was created.
   await client.version({ signal: call.signal });
   const jobs = namedJobsOf(client, undefined, cli.io.env["TRACEPARENT"]);
-  const job = await jobs.enqueue(task, input, { ...settings, ...call });
-  if (!job.created) cli.say(existsText(task, job));
+  const send = (identifying?: NamedJobOptions) =>
+    jobs.enqueue(task, input, { ...settings, ...identifying, ...call });
+  const job = isInCommand()
+    ? await enqueueOnce({ ...settings, task, input }, await cli.taskClient(), call.signal, send)
+    : await send();
+  if (!job.created) cli.say(existsText(task, job, flags));
   const { wait, waitTimeout: timeout } = flags;
   if (!wait && timeout === undefined) {
     if (flags.json) return cli.json({ task, ...job });
@@ -130,7 +136,12 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   };
 }
 
-function existsText(task: string, { jobId, skipped, state }: Enqueued): string {
-  const has = skipped ? "has the same unique name" : `(${task}) already has this id`;
+function existsText(
+  task: string,
+  { jobId, skipped, state }: Enqueued,
+  { id }: EnqueueFlags,
+): string {
+  const same = id === undefined ? "was enqueued by an earlier try" : "already has this id";
+  const has = skipped ? "has the same unique name" : `(${task}) ${same}`;
   return `Job ${shortId(jobId)} ${has}, so no new job was created. Its state is ${state}.`;
 }

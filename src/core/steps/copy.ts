@@ -6,6 +6,7 @@ import {
   isOfLimit,
   isOfSubmit,
   isStepStop,
+  receiptsName,
   startsIn,
   type StepRecord,
 } from "../../protocol/model/steps.ts";
@@ -104,11 +105,15 @@ export function unordered(record: StepRecord): StepRecord {
   return { ...record, call: { ...call, code: "" } };
 }
 
-/** A gang repeats its steps, except those with `once`. It needs its parsed input to submit the same children again. */
+/**
+ * A gang repeats its steps, except those with `once`. It needs its parsed input to submit the same children again, and its
+ * receipts to find its other jobs. A command keeps the same records.
+ */
 export function recordsOfGang(all: readonly StepRecord[]): StepRecord[] {
   const begun = new Set(begunIn(all));
   return all.flatMap((record) => {
     if (isOfSubmit(record) || record.type === "defaults") return record;
+    if (record.name === receiptsName) return record;
     return begun.has(record.name) && record.type !== "skipped" ? unordered(record) : [];
   });
 }

@@ -22,6 +22,7 @@ import type { Dependency } from "../../protocol/model.ts";
 import { packedBefore } from "../bundling/same-code.ts";
 import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
+import type { DetachedSubmit, EarlierJob } from "./detached-by-command.ts";
 import type { InputPart } from "./inputs.ts";
 import { withEarlierRecipes, withoutCpuMentions } from "./same-environment.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
@@ -38,6 +39,8 @@ export interface JobPlan {
   readonly traceparent: string | undefined;
   /** The job may be a child of an earlier attempt. */
   readonly mayBeClaimed?: boolean;
+  /** The job is detached, and an earlier attempt of this command may have submitted it. */
+  readonly mayBeRepeat?: boolean;
   /** The task takes a key from its inputs, so the master needs the first of them to create the job. */
   readonly hasInputKeys?: boolean;
   /** The step that submits such a job. */
@@ -68,9 +71,9 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
 
 /** Thrown to stop writing a job that was not created, because an earlier job has the same unique name. */
 export class Skipped extends Error {
-  readonly job: SubmittedView;
+  readonly job: Receipt;
 
-  constructor(job: SubmittedView) {
+  constructor(job: Receipt) {
     super(`job ${job.id} has the same unique name`);
     this.job = job;
   }
@@ -160,12 +163,12 @@ export class JobWriter {
 
   /** Submits the whole job in one request. With `waitMs`, the response waits for the job to end. */
   async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
-    const { bundle, options, traceparent, step } = this.#plan;
+    const { bundle, options, traceparent } = this.#plan;
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const submitter = multiplexed(this.#client) ?? this.#client;
-    const job = await this.#submitted<Receipt>(() =>
+    const job = await this.#once<Receipt>({ jobs, lines: part.body, isOpen: false }, (step) =>
       this.#uploads.sendWith<Receipt>(
         payloads,
         signal,
@@ -193,20 +196,21 @@ export class JobWriter {
 
   async #open(jobs: ReadonlySet<string>, first: InputPart | undefined): Promise<SubmittedView> {
     this.#known = new Set(jobs);
-    const { bundle, options, onJob, traceparent, step } = this.#plan;
+    const { bundle, options, onJob, traceparent } = this.#plan;
     if (first) await this.#uploads.put(first.payloads, options.signal);
     const more = { open: true, ...(first && { payloads: [...first.payloads.keys()] }) };
-    const open = () =>
+    const lines = first?.body ?? "";
+    const open = (step: string | undefined) =>
       this.#client.submit(
-        { head: this.#head(jobs, more), lines: first?.body ?? "" },
+        { head: this.#head(jobs, more), lines },
         // If this were in the spec, keys and claims would not match the jobs of earlier releases.
         { ...this.#call(), cancelOnAbort: true, ifClientGone: "cancel", traceparent, step },
       );
-    const job = await this.#submitted(() =>
+    const job = await this.#once({ jobs, lines, isOpen: true }, (step) =>
       this.#uploads.sendWith(
         bundle,
         options.signal,
-        () => whenThereIsRoom(options.signal, open),
+        () => whenThereIsRoom(options.signal, () => open(step)),
         bundle,
       ),
     );
@@ -216,6 +220,19 @@ export class JobWriter {
     if (!this.#isClaimed(job)) onJob?.(job);
     this.#pollLater(job);
     return job;
+  }
+
+  #once<Job>(
+    { jobs, ...inputs }: Pick<DetachedSubmit, "lines" | "isOpen"> & { jobs: ReadonlySet<string> },
+    send: (step: string | undefined) => Promise<Job>,
+  ): Promise<Job | EarlierJob> {
+    const { mayBeRepeat, step, options } = this.#plan;
+    const sendIn = (from: string | undefined) => this.#submitted(() => send(from));
+    if (!mayBeRepeat) return sendIn(step);
+    const submit = { spec: this.#head(jobs, {}).spec, ...inputs, signal: options.signal };
+    return import("./detached-by-command.ts").then(({ submitOnce }) =>
+      submitOnce(this.#client, submit, sendIn),
+    );
   }
 
   /**

@@ -63,3 +63,9 @@ export interface Parent {
 export function submitsChildren(client: Client): boolean {
   return client.hasPass === true && !process.env["SKEIN_SERVICE"];
 }
+
+/** Whether this process belongs to a command's attempt. Without `SKEIN_SLOT`, it is meant to behave as outside a task. */
+export function isInCommand(): boolean {
+  const { SKEIN_SLOT, SKEIN_INPUT, SKEIN_SERVICE } = process.env;
+  return Boolean(SKEIN_SLOT && SKEIN_INPUT) && !SKEIN_SERVICE;
+}

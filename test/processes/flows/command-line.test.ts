@@ -4,16 +4,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeIo, wordsOf } from "../../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../../src/cli/program.ts";
 import { startTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
 
 const main = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
+const app = fileURLToPath(new URL("../../../src/testing/flows.fixture.ts", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "skein-flows-"));
 let cluster: TestCluster;
 
-beforeAll(async () => void (cluster = await startTestCluster({ cpus: 1 })));
+beforeAll(async () => void (cluster = await startTestCluster({ cpus: 1, app })));
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]();
   rmSync(folder, { recursive: true, force: true });
@@ -88,10 +89,52 @@ test("a command waits for several children at once, and a detached job outlives 
   expect(detached?.childOf).toBeUndefined();
 });
 
-test.fails("the next attempt of a command finds the job that it has detached", async () => {
-  const script = "skein run --detach --name once --delay 1h -- true; [ $SKEIN_ATTEMPT = 2 ]";
-  await start("run --attempts 2 --backoff 1ms", script).code;
-  expect(await jobs("task:once")).toHaveLength(1);
+/** Each is a shell function that creates a job for its argument, and prints the job's id. */
+describe.each([
+  ["run --detach", "skein run --detach --delay 1h -- echo $1"],
+  ["map --detach", "echo $1 | skein map --detach --delay 1h --input - -- echo"],
+  ["enqueue", "skein enqueue square $1 --delay ${SKEIN_ATTEMPT}h"],
+])("a command that repeats %s", (name, call) => {
+  let scripts = 0;
+
+  /** The script appends each id to the file $IDS. */
+  async function run(flags: string, script: string) {
+    const file = join(folder, `ids of ${name} ${++scripts}`);
+    const parent = start(`run ${flags}`, `IDS="${file}"; make() { ${call}; }; ${script}`);
+    const ids = () => readFileSync(file, "utf8").trim().split("\n");
+    return { code: await parent.code, stderr: parent.said.stderr, ids };
+  }
+
+  test("gets the earlier jobs by their inputs, and one for each equal call", async () => {
+    const { code, stderr, ids } = await run(
+      "--attempts 2 --backoff 1ms",
+      `[ $SKEIN_ATTEMPT = 1 ] && first=a || first=c; make $first >> "$IDS"
+       { make b & make b & wait; } | sort >> "$IDS"; [ $SKEIN_ATTEMPT = 2 ]`,
+    );
+    expect(code, stderr).toBe(0);
+    const [, one, other] = ids();
+    expect(ids().slice(4)).toEqual([one, other]);
+    expect(new Set(ids()).size).toBe(4);
+  });
+
+  test("gets the earlier job in a manual retry, unless that job was cancelled", async () => {
+    const label = `retried-${name.split(" ")[0]}`;
+    const { ids } = await run(`--name ${label}`, `{ make a; make b; } >> "$IDS"; exit 1`);
+    const [kept, cancelled] = ids();
+    await start(`job cancel ${cancelled}`).code;
+    const [failed] = await jobs(`task:${label}`);
+    const retry = await cluster.skein.job(failed?.id ?? "").retry();
+    await retry.wait();
+    expect(ids()).toEqual([kept, cancelled, kept, expect.not.stringMatching(`${cancelled}`)]);
+  });
+});
+
+test("a command is refused a detached map that is too large to compare with the earlier one", async () => {
+  const script = `seq 1 100000 | skein map --detach --name large --delay 1h --input - -- echo; exit 1`;
+  const parent = start("run --attempts 2 --backoff 1ms", script);
+  await parent.code;
+  expect(parent.said.stderr).toContain("already submitted this detached map");
+  expect(await jobs("task:large")).toMatchObject([{ tasks: 100_000, state: "waiting" }]);
 });
 
 test.each(["run", "map --input 1..1"])(
