@@ -1,13 +1,18 @@
 // Makes a command's repeated `skein enqueue` return its earlier job (I24). As in a function, a job without an id gets the
 // key of its call as the id, and one with --reuse-id gets it as the call key.
 
+import { hash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
 import type { Enqueued, JobToEnqueue, NamedJobOptions } from "../../client/named/types.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { receiptKeyChars, receiptsName } from "../../protocol/model/steps.ts";
 import { findReceipt, withCallKey } from "../../sdk/submit/command-calls.ts";
-import { digestOf, identityOf } from "../../worker/slots/calls/call-keys.ts";
+import { fitsStack } from "../../text/exact-json.ts";
+import { canonicalText } from "../../values/same-value.ts";
+import { namedInput } from "../../values/sent-value.ts";
 
+/** The same length as a random id. */
+const idChars = 32;
 const seedKey = "seed".padEnd(receiptKeyChars, "-");
 
 /** `attempt` is a client with the task token, if the command has one. */
@@ -30,10 +35,19 @@ export async function enqueueOnce(
   return withCallKey(`enqueue ${identityOf(job)}`, "--id", async (ofCall) => {
     // The script may have cancelled the earlier job in order to enqueue it again, so a cancelled job is replaced.
     for (let replaced = 0; ; replaced++) {
-      const answer = await sendAs(digestOf(`${seed}/${ofCall}+${replaced}`));
+      const answer = await sendAs(
+        hash("sha256", `${seed}/${ofCall}+${replaced}`).slice(0, idChars),
+      );
       if (answer.created || answer.skipped || answer.state !== "cancelled") return answer;
     }
   });
+}
+
+/** Only the options that say whose work a job is identify it. The others, such as its time, may vary between attempts. */
+function identityOf({ task, input, id, tenant, queue, unique, concurrency }: JobToEnqueue): string {
+  const { json } = namedInput(input, "The input");
+  const owner = JSON.stringify([task, id, tenant, queue, unique, concurrency?.key]);
+  return owner + (fitsStack(json) ? canonicalText(JSON.parse(json)) : json);
 }
 
 /** The task that has first run the command. A manual retry is another job, but begins with a copy of the receipts. */
