@@ -6,6 +6,7 @@ import { type Io, PipeClosed } from "../src/cli/process/io.ts";
 import { runCli } from "../src/cli/program.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
+import { resumeLabel } from "../src/protocol/compute/resume.ts";
 import { commandsLabel, endReasons } from "../src/protocol/model.ts";
 
 let world: ApiWorld;
@@ -125,6 +126,36 @@ test("a map is refused while an unfinished job of the same command has one of it
   expect(await detached("--input 1..6 -- other")).not.toContain("earlier job");
   for (const flags of ["--input 7..9", "--input 1..6 --unique u", "--input 1..6 --key k"])
     await detached(`${flags} -- echo {}`);
+});
+
+test("a map is stopped before it gets a late input that a running job has", async () => {
+  await detached("--input 99999..100000 -- echo {}");
+  const { code, stderr } = await run("map -d --input 1..100000 -- echo {}", { env });
+  expect(stderr.replaceAll(/\s+/g, " ")).toMatch(/remaining inputs were refused.*--resume/);
+  expect(code).toBe(5);
+  await expect
+    .poll(async () => (await world.get("/v1/jobs")).json["items"], waiting)
+    .toMatchObject([{ state: "cancelled", incomplete: true }, { ended: null }]);
+});
+
+test("large maps of one command run side by side, unless they share an input", async () => {
+  await Promise.all(["1..60000", "60001..120000"].map((one) => detached(`--input ${one} -- e {}`)));
+  expect((await run("map -d --input 120000..120001 -- e {}", { env })).code).toBe(5);
+});
+
+test("an input is found that an open job has got since the last comparison", async () => {
+  const code = { kind: "command", argv: ["echo", "{}"] };
+  const spec = { task: "echo", code, labels: { [resumeLabel]: "a" }, delayMs: 60_000 };
+  const first = await world.submit([1], { open: true }, spec);
+  const second = await world.submit([2], { open: true }, spec);
+  const send = async (job: string) =>
+    (
+      await world.call("PUT", `/v1/jobs/${job}/parts/1`, {
+        body: "3\n",
+        type: "application/x-ndjson",
+      })
+    ).status;
+  expect([await send(first), await send(first), await send(second)]).toEqual([200, 200, 409]);
 });
 
 test("of simultaneous starts of the same map, only one runs", async () => {

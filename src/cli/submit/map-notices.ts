@@ -84,10 +84,7 @@ async function sayCpuLimit(map: SubmittedMap, cli: Cli, signal: AbortSignal): Pr
   );
 }
 
-/**
- * The leader refuses only an identical map, and compares only the first inputs. The user may have corrected the map
- * since.
- */
+/** The leader refuses only an identical map. The user may have corrected it, and forgotten the earlier job. */
 async function sayEarlierJob(map: SubmittedMap, cli: Cli, signal: AbortSignal): Promise<void> {
   const {
     skein: { client },
@@ -113,11 +110,8 @@ async function sayEarlierJob(map: SubmittedMap, cli: Cli, signal: AbortSignal): 
   if (!old) return;
   const id = shortId(old.id);
   const waits = isWaiting && old.counts.assigned > 0 ? ", and this job waits behind it" : "";
-  const twice = same
-    ? " Inputs that both jobs have will run twice, which `skein map --resume` avoids."
-    : "";
   cli.sayNext(
-    `Your earlier job ${id}${same ? " with the same command" : ""} is still ${old.started ? "running" : "waiting"}${waits}.${twice}`,
+    `Your earlier job ${id}${same ? " with the same command" : ""} is still ${old.started ? "running" : "waiting"}${waits}.`,
     ["cancel it", `skein job cancel ${id}`],
   );
 }

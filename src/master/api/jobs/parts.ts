@@ -10,6 +10,7 @@ import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, readJob } from "./lookup.ts";
 import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
+import { unlessPartRepeated } from "./resuming/repeated-map.ts";
 import { closeResumed } from "./resuming/reuse-results.ts";
 import { startRun } from "./retrying/submitted.ts";
 import { inputFieldsOf, withStoredFields } from "./stored-fields.ts";
@@ -43,7 +44,9 @@ export async function handlePart(
   const read = fields.length > 0 ? await withStoredFields(master, fields, input) : input;
   try {
     const request = { kind: "part", job, part: params.part, input: read, ...sender(call) } as const;
-    const { tasks } = await propose(master, request, bytes.length + 256);
+    const { tasks } = await unlessPartRepeated(context, job, input, () =>
+      propose(master, request, bytes.length + 256),
+    );
     return { tasks };
   } catch (error) {
     context.poisoned.note(bytes, error);
