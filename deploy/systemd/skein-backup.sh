@@ -22,7 +22,7 @@ mkdir -m 700 "$work"
 trap 'rm -rf "$work"' EXIT
 
 name=skein-$(date -u +%Y-%m-%dT%H%M%SZ).backup
-skein backup "$work/$name" --ended-max "${ENDED_MAX:-10GiB}" --json || {
+skein backup "$work/$name" ${ENDED_MAX:+--ended-max "$ENDED_MAX"} --json || {
   code=$?
   if [ -e "$work/$name" ]; then
     mv "$work/$name" "$folder/newest.incomplete"

@@ -26,10 +26,11 @@ export function defineBackup(backup: Command, cli: Cli): void {
   described(backup, "Back up the entire cluster to a file while it is running.", [
     "skein backup skein-2026-11-21.backup",
   ]);
-  backup.option("--ended-max <size>", "size limit for finished jobs' blobs, newest first", "10GiB");
+  backup.option("--ended-max <size>", "omit finished jobs' older blobs beyond this size");
   clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
-    async (path: string, options: ClusterOptions & { readonly endedMax: string }) => {
-      const endedBytesMax = parseSize(options.endedMax, "--ended-max");
+    async (path: string, options: ClusterOptions & { readonly endedMax?: string }) => {
+      const { endedMax } = options;
+      const endedBytesMax = endedMax === undefined ? Infinity : parseSize(endedMax, "--ended-max");
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
       const { masters, token, dialer } = await findCluster(

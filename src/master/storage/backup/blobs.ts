@@ -1,5 +1,5 @@
 // Decides which payloads a backup must contain: those that names, schedules, services and unfinished jobs need.
-// The blobs of ended jobs can be far larger than any one disk, so a backup has only the newest of them.
+// The blobs of ended jobs can be far larger than any one disk, so `--ended-max` can leave out the older ones.
 
 import { bytesPerUse } from "../../../core/columns.ts";
 import { readersOfResults } from "../../../core/data/free-results.ts";
