@@ -67,7 +67,8 @@ export async function changeMatching(
     dryRun || plan.matched === 0
       ? plan
       : await change.ask({ ...selection, ...(upTo !== undefined && { upTo }), dryRun: false });
-  showChange(view, options, change, cli);
+  // A row that has become a job since the dry run is beyond `upTo`.
+  showChange({ ...view, missedRows: view.missedRows ?? plan.missedRows }, options, change, cli);
   if (json) return;
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
 }
@@ -80,11 +81,11 @@ async function changeInParts(
   cli: Cli,
 ): Promise<BulkView> {
   // The count and the change have the same bound, so the change takes no job that was created after the count.
-  const { upTo, note } = await ask({ filter, dryRun: true, limit: 1 });
+  const { upTo, note, missedRows } = await ask({ filter, dryRun: true, limit: 1 });
   if (note !== undefined && !json) cli.say(note);
   const pass = async (isDry: boolean): Promise<BulkView> => {
     const { items, done } = await inParts((part) => ask({ filter, upTo, dryRun: isDry, ...part }));
-    return { matched: items.length, done, dryRun: isDry, note, items };
+    return { matched: items.length, done, dryRun: isDry, note, missedRows, items };
   };
   if (expect === undefined) return pass(dryRun);
   const plan = await pass(true);
@@ -96,11 +97,17 @@ async function changeInParts(
 /** Prints a response or its dry run, except for the note, and sets the exit code. */
 export function showChange(
   view: BulkView,
-  { json }: BulkOptions,
+  { json, dryRun }: BulkOptions,
   { verb, done }: Change,
   cli: Cli,
 ): void {
-  if (!view.dryRun && view.done < view.matched)
+  // If no job matches, the view is that of a dry run which the user has not asked for.
+  const missedRows = dryRun ? 0 : (view.missedRows ?? 0);
+  if (missedRows > 0)
+    cli.say(
+      `${cli.err.symbols.fail} ${plural(missedRows, "row")} of the outbox could not be ${done}.`,
+    );
+  if (missedRows > 0 || (!view.dryRun && view.done < view.matched))
     cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
   if (view.matched === 0) return cli.say(`No matching job can be ${done}.`);

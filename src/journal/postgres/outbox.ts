@@ -139,7 +139,7 @@ export interface UnreadRows {
 }
 
 /** What decides the tenant and the labels of a row's job. */
-export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
+export interface RowOwner extends Pick<OutboxRow, "row" | "task" | "id"> {
   /** The JSON of these four options. */
   readonly labels: string | null;
   readonly tenant: string | null;
@@ -152,8 +152,12 @@ export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
 /** For each task, the field of its input that it takes a key from. */
 type KeyFields = readonly { readonly task: string; readonly field: string }[];
 
-/** A refused row is retried unless it is set aside. */
-const rowsOfKind = { refused: sql`retry > '-infinity'`, retried: sql`isfinite(retry)` };
+/** A refused row is retried unless it is set aside. The pending rows are the new and the retried ones. */
+const rowsOfKind = {
+  refused: sql`retry > '-infinity'`,
+  retried: sql`isfinite(retry)`,
+  pending: sql`retry < 'infinity'`,
+};
 export type RowKind = keyof typeof rowsOfKind;
 
 const ownersAtOnce = 2_000;
@@ -309,7 +313,7 @@ export class OutboxTable {
     const among = only ? rowsOfKind[only] : sql`true`;
     for (let after = "0".repeat(32); ;) {
       const rows = await this.#database.bulk<RowOwner>(sql`
-        select replace(row_id::text, '-', '') as row, task, ${keyedInput} as input,
+        select replace(row_id::text, '-', '') as row, task, id, ${keyedInput} as input,
           ${fieldOf(sql`options`, sql`'labels'`)} as labels,
           ${fieldOf(sql`options`, sql`'tenant'`)} as tenant,
           ${fieldOf(sql`options`, sql`'sender'`)} as sender,

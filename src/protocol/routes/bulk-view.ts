@@ -24,6 +24,8 @@ export const bulkSchema = lazyObject(() => ({
   dryRun: z.boolean(),
   /** Describes the matching jobs that are skipped: service versions, and jobs created in the meantime. */
   note: z.string().optional(),
+  /** For a cancel: the matching rows of the outbox that are not jobs yet. They would still run, so the cancel is incomplete. */
+  missedRows: z.int().optional(),
   /** For a dry run: the number of the newest job that matches. */
   upTo: z.int().optional(),
   /** With `limit`: the `upTo` of the next request. Absent after the last one. */

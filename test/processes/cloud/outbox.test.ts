@@ -12,6 +12,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { stepKey } from "../../../src/hashes/step-key.ts";
 import { outboxLimits } from "../../../src/journal/postgres/outbox.ts";
 import { limits } from "../../../src/protocol/limits.ts";
+import { skein as skeinCli } from "../../faults/tools.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
@@ -179,6 +180,16 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await producer.where({ tenant: "t4", state: "cancelled" }).count()).toBe(1);
     for (const other of [{ tenant: "t5" }, { tenant: "t4", task: "echo" }])
       expect(await producer.where(other).cancel()).toMatchObject({ done: 0 });
+    const exitCodeOf = async (filter: string, ...flags: string[]) =>
+      (await skeinCli(cluster, "job", "cancel", "--filter", filter, ...flags)).ended();
+    // The dashboard adds these states to every filter.
+    for (const filter of ["tenant:t4 state:unfinished,failed", "task:undeployed"])
+      expect(await exitCodeOf(filter)).toBe(1);
+    await run(jobs.sql("echo", 1, { tenant: "t4", delay: "1h" }));
+    expect(await exitCodeOf("tenant:t4", "--dry-run")).toBe(0);
+    expect(await exitCodeOf("tenant:t4", "--json")).toBe(8);
+    for (const term of ["state:failed", "by:ana", "callerId:other", "child:true"])
+      expect(await exitCodeOf(`tenant:t4 ${term}`)).toBe(0);
     await db.query('delete from "user".outbox');
   });
 

@@ -87,10 +87,12 @@ export function cancelQuestion(jobs: number): string {
 
 export function Outcome({ outcome }: { readonly outcome: BulkView }) {
   const failed = outcome.items.filter(({ ok }) => !ok);
+  const { missedRows = 0 } = outcome;
   return (
     <>
-      <p role="status">
-        {count(outcome.done)} done, {count(failed.length)} failed. <Prose text={outcome.note} />
+      <p role={missedRows > 0 ? "alert" : "status"}>
+        {count(outcome.done)} done, {count(failed.length + missedRows)} failed.{" "}
+        <Prose text={outcome.note} />
       </p>
       <Remarks remarks={outcome.items} />
     </>

@@ -11,6 +11,7 @@ import { setImmediate } from "node:timers/promises";
 import { isStopping, type JobTest } from "../../../core/packing/scanned.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { State } from "../../../core/state.ts";
+import type { RowKind } from "../../../journal/postgres/outbox.ts";
 import { mapLimited } from "../../../lib/map-limited.ts";
 import { whom } from "../../../display/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
@@ -22,7 +23,7 @@ import { fullStorage } from "../../health/alerts/full-storage.ts";
 import { plural } from "../../../text/format.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
-import { countRetriedRows } from "../../controllers/erasure/outbox-rows.ts";
+import { countSelectedRows } from "../../controllers/erasure/outbox-rows.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -89,8 +90,8 @@ export async function handleCancelJobs(
   const { bearer: actor, body } = call;
   // The caller may have just committed one of the jobs that it means. But while storage is full, the outbox may be
   // unable to drain until this cancel has made room.
-  if (body.upTo === undefined && !fullStorage(context.master))
-    await context.master.committedJobs?.catchUp();
+  const isFull = fullStorage(context.master) !== undefined;
+  if (body.upTo === undefined && !isFull) await context.master.committedJobs?.catchUp();
   const thisTry = new BulkTry(context, call);
   const unfinished = [{ states: liveStates, terms: [] }];
   const failed = { states: ["failed"], terms: [fieldIs("replaced", "false")] } as const;
@@ -107,18 +108,23 @@ export async function handleCancelJobs(
     spared = open.length - rest.length;
     return rest;
   };
-  const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
-  const { fitting, upTo, next } = selected;
   // The dry run has already returned the notes that cover all parts.
   const isPart = body.limit !== undefined && !body.dryRun;
-  const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
-  const rows =
-    body.limit === undefined ? await refusedRows(context, actor, body.filter) : undefined;
+  const skipsRows = isPart || (body.skipCleanup && body.limit !== undefined);
+  // The rows come first, so that one that becomes a job meanwhile is found in either form.
+  const missedRows = skipsRows
+    ? undefined
+    : await rowsLeft(context, actor, body.filter, isFull ? "pending" : "retried");
+  const rows = missedRows === undefined ? undefined : rowsError(missedRows);
   // This is the dry run with which a client ends the cancel of a selection, so its jobs are cancelled by now.
   if (rows && body.skipCleanup && body.dryRun) throw rows;
+  const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
+  const { fitting, upTo, next } = selected;
+  const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
   const ofRows = rows && `${rows.message} ${rows.hint}`;
   const note = joined(selected.note, leftFailed(left), sparedUndos(spared), ofRows);
-  if (body.dryRun) return { ...planned(await withTenants(context, fitting)), note, upTo, next };
+  if (body.dryRun)
+    return { ...planned(await withTenants(context, fitting)), note, missedRows, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
     await cancel(context, { job, actor, said: body.reason }).catch((error: unknown) => {
       // The job has ended, and has left the state or was deleted.
@@ -136,15 +142,22 @@ export async function handleCancelJobs(
   const later = newest
     ? (await fittingJobs(context, actor, since, submitted)).fitting.toReversed()
     : [];
-  return { ...view, note: joined(note, stillComing(later)) };
+  return { ...view, note: joined(note, stillComing(later)), missedRows };
 }
 
-/** A row that the leader has refused, as when it is full, would otherwise run after its cancel has reported success. */
-async function refusedRows({ master, clock }: ApiContext, actor: Bearer, filter: string) {
+/** A row that the leader has refused, or has not read because it is full, would otherwise run after its cancel has reported success. */
+async function rowsLeft(
+  { master, clock }: ApiContext,
+  actor: Bearer,
+  filter: string,
+  kind: RowKind,
+) {
   const terms = [...parseFilter("jobs", filter, clock.wall()), ...ownTerms(actor)];
-  const rows = await countRetriedRows(master, terms);
-  if (rows === 0) return undefined;
-  const message = `The cancel does not reach ${plural(rows, "matching row")} of the outbox, which the leader has refused so far and will retry.`;
+  return (await countSelectedRows(master, terms, kind)) || undefined;
+}
+
+function rowsError(rows: number): SkeinError {
+  const message = `The cancel does not reach ${plural(rows, "matching row")} of the outbox, which the leader has not accepted yet.`;
   const hint = "Delete such rows from the table `outbox`, or cancel again once they are jobs.";
   return new SkeinError("conflict", message, { hint });
 }

@@ -11,6 +11,7 @@ import { JsonNumber, parseExact } from "../../../text/exact-json.ts";
 import { holds, labelOf, type Term } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
+import { outboxName } from "../../../protocol/model/cluster.ts";
 import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -57,26 +58,43 @@ export async function countRows(master: Parts, target: ErasureTarget): Promise<n
   return found;
 }
 
-/**
- * Counts the refused rows that will be retried, and whose jobs the terms would select by their tenant or labels. Terms
- * that a row cannot answer are taken to hold, but a row is in no state.
- */
-export async function countRetriedRows(master: Parts, terms: readonly Term[]): Promise<number> {
-  const isOfOwner = ({ field }: Term) => field === "tenant" || field.startsWith(labelPrefix);
-  const hasState = terms.some(({ field, not }) => !not && (field === "state" || field === "phase"));
-  if (hasState || !terms.some(isOfOwner)) return 0;
-  const known = terms.filter((one) => isOfOwner(one) || ["task", "app"].includes(one.field));
+/** The phases in which a row's job may begin. */
+const firstPhases = ["ready", "delayed", "blocked"];
+
+/** Counts the rows of a kind whose jobs the terms may select. */
+export async function countSelectedRows(
+  master: Parts,
+  terms: readonly Term[],
+  kind: RowKind,
+): Promise<number> {
   const matches = (state: State, row: RowOwner) => {
     const receivers = receiversOf(state, row.task);
-    const values: Record<string, string[]> = {
-      tenant: tenantsOf(state, row),
+    const [tenant, labels] = [tenantsOf(state, row), labelsOf(row)];
+    const values: Record<string, string | string[]> = {
+      tenant,
       task: [row.task, ...receivers.map(({ name }) => name)],
-      app: receivers.length > 0 ? receivers.map(({ app }) => app) : [...state.apps.keys()],
+      app: receivers.map(({ app }) => app),
+      queue: receivers.map(({ queue }) => queue),
+      callerId: row.id,
+      search: [row.id, tenant, Object.values(labels)].flat(),
+      by: outboxName,
+      asks: "false",
+      child: "false",
+      replaced: "false",
+      retried: "false",
     };
-    return holds(known, (field) => values[field] ?? labelOf(labelsOf(row), field));
+    // A term that the row cannot answer is taken to hold.
+    const unknown = ["created", "unique", ...(receivers.length === 0 ? ["app", "queue"] : [])];
+    const known = terms.filter(({ field }) => !unknown.includes(field));
+    return firstPhases.some((phase) => {
+      const all: typeof values = { ...values, phase, state: ["unfinished", phase] };
+      return holds(known, (field) =>
+        field.startsWith(labelPrefix) ? labelOf(labels, field) : all[field],
+      );
+    });
   };
   let found = 0;
-  for await (const { rows } of rowsWhere(master, matches, "retried")) found += rows.length;
+  for await (const { rows } of rowsWhere(master, matches, kind)) found += rows.length;
   return found;
 }
 
@@ -111,7 +129,12 @@ function receiversOf({ definitions, topics }: State, address: string) {
   const all = definition
     ? [{ task: definition.task, app: definition.app.name }]
     : [...(topics.get(topicAt(address) ?? "")?.subscriptions.values() ?? [])];
-  return all.map(({ task, app }) => ({ name: task.name, app, source: task.keysFrom?.tenant }));
+  return all.map(({ task, app }) => ({
+    name: task.name,
+    queue: task.queue,
+    app,
+    source: task.keysFrom?.tenant,
+  }));
 }
 
 /** An app's erasure leaves a row that another app may be waiting for. */
