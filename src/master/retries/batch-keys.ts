@@ -52,12 +52,16 @@ function isInDoubt({ attempts, outcome }: TaskRecord): boolean {
   const last = outcome && endsAttempt(outcome, attempts) ? [outcome] : [];
   const ends = [...attempts, ...last.map(({ code, value }) => ({ code, error: value }))];
   const answered = ends.findLastIndex(({ error }) => error !== null && isErrorOfInput(error));
-  const isOpen = ends
-    .slice(answered + 1)
-    .some(({ code, error }) => usedKey(error) === "true" || !earlyCodes.has(code));
-  // An attempt that was cut off reports nothing, so the others must show that the function ignores the key.
-  const reports = new Set(ends.map(({ error }) => usedKey(error)));
-  return isOpen && (reports.has("true") || !reports.has("false"));
+  // An attempt that was cut off reports nothing. Only a call that has returned shows that the function ignores the key,
+  // because one that has thrown may not have come that far.
+  const ignoresKey =
+    ends.some(
+      ({ error }) => error !== null && isErrorOfInput(error) && usedKey(error) === "false",
+    ) && ends.every(({ error }) => usedKey(error) !== "true");
+  return ends.slice(answered + 1).some(({ code, error }) => {
+    const used = usedKey(error);
+    return used === "true" || (used !== "false" && !earlyCodes.has(code) && !ignoresKey);
+  });
 }
 
 const usedKey = (error: Uint8Array | null) => errorField(error, "usedBatchKey");
