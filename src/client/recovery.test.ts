@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import type { BulkView } from "../protocol/routes/bulk-view.ts";
-import { planRecovery, runRecovery } from "./recovery.ts";
+import { offersRestart, planRecovery, runRecovery } from "./recovery.ts";
 
 test("a recovery does not wait for an undo that needs an operator, and says what it waits for", async () => {
   const undo = { of: "a", task: 0, job: "b", state: "waiting", waitsFor: "a person" } as const;
@@ -11,4 +11,11 @@ test("a recovery does not wait for an undo that needs an operator, and says what
   const { undos } = await runRecovery(ask, plan, { onWait, timeoutMs: 1_000 });
   expect(undos).toMatchObject([{ outcome: "unfinished", message: "It is waiting for a person." }]);
   expect(onWait).not.toHaveBeenCalled();
+});
+
+test("a restart is not offered for an undone job that needs another remedy", () => {
+  const job = { id: "a", ok: false, undone: true } as const;
+  const offers = (hint?: string) =>
+    offersRestart({ dryRun: true, undos: [], jobs: [{ ...job, hint }], note: undefined }, {});
+  expect([offers(), offers("Use --force.")]).toEqual([true, false]);
 });

@@ -25,7 +25,7 @@ export function dataWarnings(dataDir: string, app = ownApplication()): string[] 
   );
   if (app.env["SKEIN_CLUSTER"]?.trim()) {
     ignored.push(
-      `SKEIN_CLUSTER is set, but only a cluster on PostgreSQL can be named, so a copy of ${dataDir} would run its jobs again. Use the option database instead of data, or unset the variable.`,
+      "SKEIN_CLUSTER is set, but the option data ignores it, because only a cluster on PostgreSQL can be named. Use the option database instead of data, or unset the variable.",
     );
   }
   try {

@@ -246,6 +246,18 @@ describe("a job's own step", () => {
     expect((await viewOf(world, other)).retryWarning).toBeUndefined();
   });
 
+  test("a recovery has a remedy only for the undone jobs that it would refuse to restart", async () => {
+    const hintOf = async (id: string) =>
+      (await retryInBulk(id, { recover: true, dryRun: true }))?.hint;
+    expect(await hintOf(await undone(await submit("ship"), start))).toContain("--force");
+    expect(await hintOf(await undone(await submit("ship"), value("draft")))).toBeUndefined();
+    const parent = await submit("ship");
+    const child = await childOf(parent, "post", "invoked");
+    await record(child, start, value("publish"));
+    await succeed(world, child);
+    expect(await hintOf(await undone(parent, value("draft")))).toContain("--force");
+  });
+
   test("a recovery's dry run foresees the refusal while the undo is still owed", async () => {
     const body = { recover: true, restartUndone: true, dryRun: true };
     const id = await failed(await submit("ship"), start);
