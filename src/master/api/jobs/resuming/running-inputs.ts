@@ -10,7 +10,8 @@ import { inputsFrom, tasksAtOnce } from "./earlier-tasks.ts";
 const idleMs = 30_000;
 
 interface Known {
-  readonly digests: Set<string>;
+  /** Eight bytes per input, outside the heap, because this memory does not count towards the limit of the state. */
+  readonly pages: { readonly from: number; readonly digests: Float64Array }[];
   /** The number of inputs that have been read. An open job may get more. */
   read: number;
   cancelExpiry?: () => void;
@@ -26,18 +27,23 @@ export async function hasAnyInput(
   keys: readonly string[],
 ): Promise<boolean> {
   const byJob = knownOf.getOrInsert(master, new Map());
-  const known = byJob.getOrInsert(job.id, { digests: new Set(), read: 0 });
+  const known = byJob.getOrInsert(job.id, { pages: [], read: 0 });
   known.cancelExpiry?.();
   try {
-    const wanted = new Set(keys.map(digestOf));
-    if (!wanted.isDisjointFrom(known.digests)) return true;
+    const [wanted, wantedDigests] = [new Set(keys), new Set(keys.map(digestOf))];
+    const isWanted = ({ key }: { readonly key: string }) => wanted.has(key);
+    for (const { from, digests } of known.pages) {
+      if (!digests.some((digest) => wantedDigests.has(digest))) continue;
+      // Different inputs may have the same digest.
+      if ((await inputsFrom(master.archive, job, from, digests.length)).some(isWanted)) return true;
+    }
     while (known.read < limits.resumeTasksMax) {
       const inputs = await inputsFrom(master.archive, job, known.read, tasksAtOnce);
       if (inputs.length === 0) break;
-      const digests = inputs.map(({ key }) => digestOf(key));
-      for (const digest of digests) known.digests.add(digest);
-      known.read += digests.length;
-      if (digests.some((digest) => wanted.has(digest))) return true;
+      const digests = Float64Array.from(inputs, ({ key }) => digestOf(key));
+      known.pages.push({ from: known.read, digests });
+      known.read += inputs.length;
+      if (inputs.some(isWanted)) return true;
     }
     return false;
   } finally {
@@ -45,4 +51,4 @@ export async function hasAnyInput(
   }
 }
 
-const digestOf = (key: string) => hash("sha256", key, "base64");
+const digestOf = (key: string) => hash("sha256", key, "buffer").readUIntBE(0, 6);
