@@ -222,9 +222,11 @@ test("an id that was generated after the archive's gap does not wait for the rep
   world.clock.skipWall(1_000);
   await enqueue({ task: "order" });
   await enqueue({ task: "order" });
-  const ids = [before, generate(), hash("md5", "order 7")];
+  const byFastClock = generate();
+  world.clock.skipWall(10_000);
+  const ids = [before, byFastClock, generate(), hash("md5", "order 7")];
   const items = await enqueue(...ids.map((id) => ({ task: "order", id })));
-  expect(items.map(({ problem }) => problem?.status)).toEqual([503, undefined, 503]);
+  expect(items.map(({ problem }) => problem?.status)).toEqual([503, 503, undefined, 503]);
 });
 
 test("a cluster that has never used the outbox reads an ended job without depending on it", async () => {

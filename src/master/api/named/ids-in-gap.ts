@@ -5,6 +5,9 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { PendingEnqueue } from "./pending-enqueue.ts";
 
+/** How far a producer's clock may be ahead of the leader's. */
+const skewMs = 10_000;
+
 /** Answers those of the unknown ids that may be older than the end of the last gap. */
 export async function refuseIdsInGap(
   { master: { archive }, clock }: ApiContext,
@@ -19,7 +22,7 @@ export async function refuseIdsInGap(
     const after = archive.timelineAfter({ index: gap.last + 1, n: 0 }, 1);
     endWall = (await after.catch(() => undefined))?.rows[0]?.wall ?? Infinity;
   }
-  for (const one of given) if (wallOf(one) < endWall) one.answer = unrepaired();
+  for (const one of given) if (wallOf(one) < endWall + skewMs) one.answer = unrepaired();
 }
 
 /** A row of the outbox without an id is named after its own random id, and its receipt prevents a second job (I8). */
