@@ -138,9 +138,11 @@ export interface UnreadRows {
   readonly last: number;
 }
 
-/** What decides the tenant and the labels of a row's job. */
+/** What decides whether an erasure or a filter selects a row's job. */
 export interface RowOwner extends Pick<OutboxRow, "row" | "task" | "id"> {
-  /** The JSON of these four options. */
+  /** The JSON of these six options. */
+  readonly queue: string | null;
+  readonly unique: string | null;
   readonly labels: string | null;
   readonly tenant: string | null;
   readonly sender: string | null;
@@ -314,6 +316,8 @@ export class OutboxTable {
     for (let after = "0".repeat(32); ;) {
       const rows = await this.#database.bulk<RowOwner>(sql`
         select replace(row_id::text, '-', '') as row, task, id, ${keyedInput} as input,
+          ${fieldOf(sql`options`, sql`'queue'`)} as queue,
+          ${fieldOf(sql`options`, sql`'unique'`)} as "unique",
           ${fieldOf(sql`options`, sql`'labels'`)} as labels,
           ${fieldOf(sql`options`, sql`'tenant'`)} as tenant,
           ${fieldOf(sql`options`, sql`'sender'`)} as sender,

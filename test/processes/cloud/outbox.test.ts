@@ -173,9 +173,9 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
   test("a cancel of a selection does not succeed while a refused row would still become its job", async () => {
     const producer = createProducer({ skein });
     await run(jobs.sql("echo", 1, { tenant: "t4", delay: "1h" }));
-    await run(jobs.sql("undeployed", 1, { tenant: "t4", labels: { order: "7" } }));
+    await run(jobs.sql("undeployed", 1, { tenant: "t4", labels: { order: "7" }, queue: "bulk" }));
     await expect.poll(rows).toMatchObject([{ code: "unknown_task" }]);
-    for (const selection of [{ tenant: "t4" }, { labels: { order: 7 } }])
+    for (const selection of [{ tenant: "t4" }, { labels: { order: 7 } }, { queue: "bulk" }])
       await expect(producer.where(selection).cancel()).rejects.toThrow("1 matching row");
     expect(await producer.where({ tenant: "t4", state: "cancelled" }).count()).toBe(1);
     for (const other of [{ tenant: "t5" }, { tenant: "t4", task: "echo" }])
@@ -189,6 +189,8 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await exitCodeOf("tenant:t4", "--dry-run")).toBe(0);
     expect(await exitCodeOf("tenant:t4", "--json")).toBe(8);
     for (const term of ["state:failed", "by:ana", "callerId:other", "child:true"])
+      expect(await exitCodeOf(`tenant:t4 ${term}`)).toBe(0);
+    for (const term of ["queue:other", "unique:other", "created<7d"])
       expect(await exitCodeOf(`tenant:t4 ${term}`)).toBe(0);
     await db.query('delete from "user".outbox');
   });

@@ -153,7 +153,7 @@ async function rowsLeft(
   kind: RowKind,
 ) {
   const terms = [...parseFilter("jobs", filter, clock.wall()), ...ownTerms(actor)];
-  return (await countSelectedRows(master, terms, kind)) || undefined;
+  return (await countSelectedRows(master, terms, kind, clock.wall())) || undefined;
 }
 
 function rowsError(rows: number): SkeinError {

@@ -66,15 +66,18 @@ export async function countSelectedRows(
   master: Parts,
   terms: readonly Term[],
   kind: RowKind,
+  now: number,
 ): Promise<number> {
   const matches = (state: State, row: RowOwner) => {
     const receivers = receiversOf(state, row.task);
-    const [tenant, labels] = [tenantsOf(state, row), labelsOf(row)];
-    const values: Record<string, string | string[]> = {
+    const [tenant, labels, queue] = [tenantsOf(state, row), labelsOf(row), textOf(row.queue)];
+    const values: Record<string, string | string[] | number> = {
       tenant,
       task: [row.task, ...receivers.map(({ name }) => name)],
       app: receivers.map(({ app }) => app),
-      queue: receivers.map(({ queue }) => queue),
+      queue: queue ?? receivers.map((one) => one.queue),
+      unique: textOf(row.unique) ?? [],
+      created: now,
       callerId: row.id,
       search: [row.id, tenant, Object.values(labels)].flat(),
       by: outboxName,
@@ -83,9 +86,10 @@ export async function countSelectedRows(
       replaced: "false",
       retried: "false",
     };
-    // A term that the row cannot answer is taken to hold.
-    const unknown = ["created", "unique", ...(receivers.length === 0 ? ["app", "queue"] : [])];
-    const known = terms.filter(({ field }) => !unknown.includes(field));
+    // A task that is not deployed yet may belong to any app, and have any queue.
+    const isUnknown = ({ field }: Term) =>
+      receivers.length === 0 && (field === "app" || (field === "queue" && queue === undefined));
+    const known = terms.filter((term) => !isUnknown(term));
     return firstPhases.some((phase) => {
       const all: typeof values = { ...values, phase, state: ["unfinished", phase] };
       return holds(known, (field) =>
