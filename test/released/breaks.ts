@@ -23,6 +23,7 @@ export const breaks: readonly Break[] = [
   { name: "skein data remove", offers: /^skein data remove\b/ },
   { name: "skein incident ID", offers: /^skein incident argument id$/ },
   { name: "skein incident --list", offers: /^skein incident --list$/ },
+  { name: "--ended-max", offers: /^skein backup --ended-max is "10GiB" / },
   { name: "spec.group", offers: / takes .* \.spec \.group is / },
   { name: "spec.parent" },
   { name: "SKEIN_TOKEN_FILE" },
