@@ -71,7 +71,7 @@ test("the parked jobs of a task are one alert and no other, also across a restar
 
 test.each([
   ["a refusal is one alert until the job continues", "unrecorded_await", ["since", "to"]],
-  ["a task's own deferral is no alert", undefined, []],
+  ["a task that defers itself raises no alert", undefined, []],
 ])("below feature level 12, %s", (_, code, times) => {
   const cluster = new WatchedCluster();
   cluster.state.featureLevel = 11;
