@@ -46,10 +46,10 @@ export class MemoryProducers {
       keyOf: stepKey,
       declare: (...effect) => this.#steps?.declare(...effect),
       failed: (...effect) => this.#steps?.noteEffectError(...effect),
-      track: (start, ...request) => {
+      track: (start, name, effect) => {
         const bursts = this.#bursts;
         return bursts
-          ? bursts.track(start, (one) => this.#steps?.inOrder(one, ...request))
+          ? bursts.track(start, name, (one, ranked) => this.#steps?.inOrder(one, ranked, effect))
           : start();
       },
     };

@@ -32,7 +32,8 @@ export function trackedRequests(
   const track = <T>(name: string, start: () => Promise<T>) =>
     bursts.track(
       () => Promise.resolve(start()),
-      (request) => run.inOrder(request, name),
+      name,
+      (request, ranked) => run.inOrder(request, ranked),
     );
   return {
     put: (...given) => track("put", () => base.put(...given)),

@@ -37,20 +37,21 @@ function fail(): never {
   throw new Error("planned");
 }
 
-async function resultOf(given: Program): Promise<unknown> {
+async function resultOf(given: Program, before?: () => Promise<unknown>): Promise<unknown> {
   [program, runs, gates] = [given, 0, new Map()];
+  await before?.();
   const { id } = await cluster.worker.jobs.enqueue("parent", null);
   return cluster.worker.jobs.job("parent", id).result();
 }
 
 /** Returns what the program has found in its first attempt, and in a replay after a later step. */
-async function inBothRuns(find: Program): Promise<unknown[]> {
+async function inBothRuns(find: Program, before?: () => Promise<unknown>): Promise<unknown[]> {
   const found: unknown[] = [];
   await resultOf(async (ctx, run) => {
     found.push(await find(ctx, run));
     await ctx.step("next", () => {});
     if (run === 1) fail();
-  });
+  }, before);
   return found;
 }
 
@@ -145,6 +146,20 @@ describe("a replay has the same winner in a race", () => {
       return decided([ctx.skein.run(gated, "child"), step], loser);
     });
     expect(winners).toEqual([winner, winner]);
+  });
+
+  test("of the task's first concurrent requests, which follow a single one of their kind", async () => {
+    const { jobs } = cluster.worker;
+    const result = (id: string) => jobs.job("gated", id).result();
+    const winners = await inBothRuns(
+      async () => {
+        open("fast");
+        await result("fast");
+        return decided([result("slow"), result("fast")], "slow");
+      },
+      () => jobs.enqueueMany(["slow", "fast"].map((id) => ({ task: "gated", input: id, id }))),
+    );
+    expect(winners).toEqual(["fast", "fast"]);
   });
 
   test("of an enqueue and a step", async () => {

@@ -6,6 +6,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { nextTick } from "node:process";
 import { currentScope } from "./call-scope.ts";
+import { RequestNames } from "./request-names.ts";
 
 export interface Burst {
   /**
@@ -64,6 +65,7 @@ export class Bursts {
   readonly #number = ++created;
   #tick = -1;
   #burst = atStart;
+  #names: RequestNames | undefined;
   /** The number of pending requests: the calls of `ctx` that are not recorded, such as `ctx.put` and `ctx.skein.run`. */
   requests = 0;
   hasFailedRequest = false;
@@ -87,6 +89,10 @@ export class Bursts {
     return this.isInsideCall && !this.isInsideStep;
   }
 
+  get requestNames(): RequestNames {
+    return (this.#names ??= new RequestNames());
+  }
+
   /** The function's start continues the last burst, because a `wrap` may have run steps before it. */
   open(burst = this.#burst): void {
     this.#tick = currentTick();
@@ -99,7 +105,8 @@ export class Bursts {
    */
   track<T>(
     start: () => T,
-    inOrder: (request: Promise<unknown>) => Promise<boolean> | undefined,
+    name: string | undefined,
+    inOrder: (request: Promise<unknown>, ranked?: string) => Promise<boolean> | undefined,
   ): T {
     if (this.isInsideCall || requesting.getStore() === this.#number) return start();
     const request = requesting.run(this.#number, start);
@@ -110,7 +117,7 @@ export class Bursts {
       () => ((this.hasFailedRequest = true), isInBurst),
     );
     this.requests++;
-    const turn = isInBurst ? inOrder(ended) : undefined;
+    const turn = isInBurst ? inOrder(ended, name && this.requestNames.next(name)) : undefined;
     // It settles as the request does.
     return (turn ?? ended).then((mayContinue) => {
       this.requests--;

@@ -5,7 +5,6 @@
 // the position of each one that was concurrent with anything else. A replay follows the notes, so that the same request
 // wins each race (Q10). It waits only for requests that it has made, so a deploy need not declare a removed one.
 
-import { hash } from "node:crypto";
 import type { CallTable } from "./call-table.ts";
 import type { NumberedRecord, StepLog } from "./step-log.ts";
 import type { StepHost } from "./step-port.ts";
@@ -33,12 +32,8 @@ interface Request {
   note?: NumberedRecord;
 }
 
-/** The digest is also a counter's key, and a number takes much less memory than a string. */
-const digestChars = 13;
-
 export class Requests {
   readonly #o: RequestsOptions;
-  readonly #ranks = new Map<number, number>();
   /** The requests whose notes have not been looked up, because the log may not have been read yet. */
   #fresh: Request[] = [];
   /** The undelivered requests that have a note, in the order of those notes. */
@@ -47,7 +42,6 @@ export class Requests {
   readonly #ended = new Set<Request>();
   /** The effects that have no record, because an earlier release has made them. */
   readonly earlierEffects = new Set<string>();
-  #checkpoint: number | undefined;
   #isOrdered = true;
 
   constructor(options: RequestsOptions) {
@@ -59,11 +53,11 @@ export class Requests {
     return this.#ended.size;
   }
 
-  /** Resolves in the request's turn, to whether the function may make calls then. See `Track` for the arguments. */
+  /** Resolves in the request's turn, to whether the function may make calls then. The arguments are as in `StepRun.inOrder`. */
   add(promise: Promise<unknown>, name: string | undefined, effect?: string): Promise<boolean> {
     const { host, log, turns } = this.#o;
     const { promise: turn, resolve: deliver } = Promise.withResolvers<boolean>();
-    const request: Request = { name: name && this.#ranked(name), effect, deliver };
+    const request: Request = { name, effect, deliver };
     if (host.hasHistory && this.#isOrdered) {
       this.#fresh.push(request);
       if (log.inherited === undefined) void turns.during(() => log.open());
@@ -75,12 +69,6 @@ export class Requests {
     };
     promise.then(end, end);
     return turn;
-  }
-
-  /** A function that resumes from a checkpoint skips the requests before it, so the ranks start over there. */
-  atCheckpoint(checkpoint: number): void {
-    if (checkpoint !== this.#checkpoint) this.#ranks.clear();
-    this.#checkpoint = checkpoint;
   }
 
   /**
@@ -117,14 +105,6 @@ export class Requests {
     this.#isOrdered = false;
     for (const { deliver } of this.#ended) deliver(true);
     this.#ended.clear();
-  }
-
-  #ranked(name: string): string {
-    const digest = hash("sha256", `${this.#checkpoint ?? ""}/${name}`).slice(0, digestChars);
-    const counter = Number.parseInt(digest, 16);
-    const rank = this.#ranks.get(counter) ?? 0;
-    this.#ranks.set(counter, rank + 1);
-    return `skein.request/${digest}.${rank}`;
   }
 
   #findNotes(): void {

@@ -92,7 +92,8 @@ test("too many concurrent requests park the job before a step depends on their o
     const put = () =>
       bursts.track(
         async () => {},
-        (request) => run.inOrder(request, "put"),
+        "put",
+        (request, ranked) => run.inOrder(request, ranked),
       );
     await Promise.all(Array.from({ length: 7 }, put));
     return pay(run, "next");

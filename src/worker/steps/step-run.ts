@@ -111,7 +111,7 @@ export class StepRun {
   }
 
   /**
-   * Call this for each request that is made in a burst, with the arguments of `Track`. Resolves when the function may get
+   * Call this for a request that was made in a burst, with its name from `RequestNames`. Resolves when the function may get
    * the request's result, which is at the same position in every replay. Returns undefined if any position will do.
    */
   inOrder(request: Promise<unknown>, name: string | undefined, effect?: string) {
@@ -158,15 +158,15 @@ export class StepRun {
 
   /** Call this before a checkpoint is saved. */
   noteCheckpoint(step: number): void {
-    const { recorder, calls, requests } = this.#loop;
+    const { recorder, calls } = this.#loop;
     recorder.noteCheckpoint(step, calls.currentStep);
-    if (!calls.currentStep) requests.atCheckpoint(step);
+    if (!calls.currentStep) this.#host.bursts.requestNames.atCheckpoint(step);
   }
 
   /** Call this when the function reads a checkpoint outside its steps. */
   resumeFrom(checkpoint: number): void {
     this.#loop.replay.resumeFrom(checkpoint);
-    this.#loop.requests.atCheckpoint(checkpoint);
+    this.#host.bursts.requestNames.atCheckpoint(checkpoint);
   }
 
   // ── what its context reads ─────────────────────────────────────────────────────────────
