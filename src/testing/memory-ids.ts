@@ -1,6 +1,7 @@
 // Creates the jobs that a task enqueues under `runTask`, and refuses those that a cluster would refuse for their ids (I26).
 
 import type { JobToEnqueue } from "../client/named/types.ts";
+import { areOfDifferentTenants } from "../core/tenancy/shared-names.ts";
 import { IdConflict, isTimeOf, type Difference } from "../protocol/apps/id-conflict.ts";
 import { parseDelay } from "../protocol/units/duration.ts";
 import { encodeValue } from "../values/encode.ts";
@@ -11,6 +12,7 @@ import type { MemoryJob, MemoryJobs } from "./memory-jobs.ts";
 /** A job as a producer has encoded it. */
 export interface Sent extends JobToEnqueue {
   readonly id: string;
+  readonly tenant?: string;
   readonly seed?: string;
   readonly sender?: string;
   readonly senderTenant?: string;
@@ -45,14 +47,10 @@ export function enqueueIn(jobs: MemoryJobs, sent: Sent) {
  * A job that the task has referred to but not enqueued may never have existed, for example if a cancel precedes the first
  * enqueue.
  */
-function isIdFree(
-  { state, enqueued }: MemoryJob,
-  { reuseId, tenant }: Sent,
-  { callKey }: Call,
-): boolean {
+function isIdFree({ state, enqueued }: MemoryJob, job: Sent, { callKey }: Call): boolean {
   if (!enqueued || state === "deleted") return true;
-  if (tenant !== undefined && (enqueued.tenant ?? tenant) !== tenant) return false;
-  return state === "cancelled" && reuseId === true && callKey !== calls.get(enqueued)?.callKey;
+  if (areOfDifferentTenants(job, { tenant: enqueued.tenant ?? undefined })) return false;
+  return state === "cancelled" && job.reuseId === true && callKey !== calls.get(enqueued)?.callKey;
 }
 
 function differenceOf(known: MemoryJob, job: Sent, call: Call): Difference | undefined {

@@ -76,6 +76,15 @@ export function tenantIn(tenant: KeySource, json: string): string | undefined {
   return "message" in keys ? undefined : keys.tenant;
 }
 
+/** The tenant of a job that has none in its options. It inherits its sender's only if its task takes none from the input. */
+export function impliedTenant(
+  source: KeySource | undefined,
+  json: string,
+  senderTenant: string | undefined,
+): string | undefined {
+  return source ? tenantIn(source, json) : senderTenant;
+}
+
 /** Like a `FieldReader`, for the stored input with this hash. */
 type StoredReader = (hash: string, name: string) => ReturnType<FieldReader>;
 

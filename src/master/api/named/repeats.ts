@@ -8,7 +8,7 @@ import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import { mapLimited } from "../../../lib/map-limited.ts";
 import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
-import { tenantIn } from "../../../protocol/apps/input-keys.ts";
+import { impliedTenant, tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
@@ -66,8 +66,7 @@ export function isForeign(
   const source = loop.peek(
     ({ definitions }) => definitions.get(member.task)?.task.keysFrom?.tenant,
   );
-  const tenant =
-    member.own?.tenant ?? (source ? tenantIn(source, jsonOf(member)) : member.senderTenant);
+  const tenant = member.own?.tenant ?? impliedTenant(source, jsonOf(member), member.senderTenant);
   return areOfDifferentTenants({ tenant }, job);
 }
 

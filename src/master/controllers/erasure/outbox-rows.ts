@@ -6,10 +6,10 @@ import { isUndoWork } from "../../../core/tenancy/fence.ts";
 import type { JobOutline } from "../../../core/tenancy/inheritance.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type RowKind, type RowOwner } from "../../../journal/postgres/outbox.ts";
-import { tenantIn } from "../../../protocol/apps/input-keys.ts";
+import { impliedTenant } from "../../../protocol/apps/input-keys.ts";
 import { JsonNumber, parseExact } from "../../../text/exact-json.ts";
-import { holds, labelOf, type Term } from "../../../protocol/filter.ts";
-import { labelPrefix } from "../../../protocol/filter-fields.ts";
+import { holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
+import { labelPrefix, type filterFields } from "../../../protocol/filter-fields.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
 import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
@@ -61,6 +61,9 @@ export async function countRows(master: Parts, target: ErasureTarget): Promise<n
 /** The phases in which a row's job may begin. */
 const firstPhases = ["ready", "delayed", "blocked"];
 
+/** Every field of the filter must have an entry, so that a new one is not overlooked. */
+type JobValues = Record<Exclude<keyof typeof filterFields.jobs, "label">, FieldValue>;
+
 /** Counts the rows of a kind whose jobs the terms may select. */
 export async function countSelectedRows(
   master: Parts,
@@ -71,7 +74,7 @@ export async function countSelectedRows(
   const matches = (state: State, row: RowOwner) => {
     const receivers = receiversOf(state, row.task);
     const [tenant, labels, queue] = [tenantsOf(state, row), labelsOf(row), textOf(row.queue)];
-    const values: Record<string, string | string[] | number> = {
+    const values: Omit<JobValues, "phase" | "state"> = {
       tenant,
       task: [row.task, ...receivers.map(({ name }) => name)],
       app: receivers.map(({ app }) => app),
@@ -85,13 +88,18 @@ export async function countSelectedRows(
       child: "false",
       replaced: "false",
       retried: "false",
+      ended: null,
+      parent: null,
+      undoOf: null,
+      schedule: null,
+      error: null,
     };
     // A task that is not deployed yet may belong to any app, and have any queue.
     const isUnknown = ({ field }: Term) =>
       receivers.length === 0 && (field === "app" || (field === "queue" && queue === undefined));
     const known = terms.filter((term) => !isUnknown(term));
     return firstPhases.some((phase) => {
-      const all: typeof values = { ...values, phase, state: ["unfinished", phase] };
+      const all: Record<string, FieldValue> = { ...values, phase, state: ["unfinished", phase] };
       return holds(known, (field) =>
         field.startsWith(labelPrefix) ? labelOf(labels, field) : all[field],
       );
@@ -154,9 +162,7 @@ function tenantsOf(state: State, row: RowOwner): string[] {
   if (given !== undefined) return [given];
   const receivers = receiversOf(state, row.task);
   const sources = receivers.length === 0 ? [undefined] : receivers.map(({ source }) => source);
-  return sources.flatMap(
-    (one) => (one ? tenantIn(one, row.input) : textOf(row.senderTenant)) ?? [],
-  );
+  return sources.flatMap((one) => impliedTenant(one, row.input, textOf(row.senderTenant)) ?? []);
 }
 
 function labelsOf({ labels }: RowOwner): Record<string, string> {
