@@ -6,7 +6,7 @@ import type { Client } from "../../client/index.ts";
 import type { Enqueued, JobToEnqueue, NamedJobOptions } from "../../client/named/types.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { receiptKeyChars, receiptsName } from "../../protocol/model/steps.ts";
-import { findReceipt, withCallKey } from "../../sdk/submit/command-calls.ts";
+import { findReceipt, ownTask, withCallKey } from "../../sdk/submit/command-calls.ts";
 import { fitsStack } from "../../text/exact-json.ts";
 import { canonicalText } from "../../values/same-value.ts";
 import { namedInput } from "../../values/sent-value.ts";
@@ -52,7 +52,7 @@ function identityOf({ task, input, id, tenant, queue, unique, concurrency }: Job
 
 /** The task that has first run the command. A manual retry is another job, but begins with a copy of the receipts. */
 async function seedOf(attempt: Client | undefined, signal: AbortSignal): Promise<string> {
-  const own = `${process.env["SKEIN_JOB"]}/${process.env["SKEIN_TASK"]}`;
+  const own = ownTask();
   if (!attempt) return own;
   const recorded = await findReceipt(attempt, seedKey, signal);
   if (recorded !== undefined) return recorded;

@@ -1,16 +1,20 @@
 // What `run` and `map` do differently in a flow, or with a unique name.
 
 import type { Client } from "../../client/index.ts";
-import { submitsChildren } from "../../sdk/submit/parent.ts";
+import { isInCommand, submitsChildren } from "../../sdk/submit/parent.ts";
 import { shortId } from "../../text/format.ts";
 import type { JobOptions } from "./job-options.ts";
 
-/** `--detach` means `detached` inside a task. Elsewhere the job has no parent to be detached from. */
+/**
+ * `--detach` means `detached` inside a task. Elsewhere the job has no parent to be detached from. Nor has it without a task
+ * token, but there the option makes the command's next attempt find the job, unless --key or --resume does.
+ */
 export function detachedOption(
-  { detach }: { readonly detach?: boolean },
+  flags: Pick<JobOptions, "key"> & { readonly detach?: boolean; readonly resume?: boolean },
   client: Client,
 ): { readonly detached?: true } {
-  return detach && submitsChildren(client) ? { detached: true } : {};
+  const mayBeRepeat = isInCommand() && flags.key === undefined && !flags.resume;
+  return flags.detach && (submitsChildren(client) || mayBeRepeat) ? { detached: true } : {};
 }
 
 /** Whether the submit returned an earlier job. Ctrl-C must leave that job alone. */

@@ -5,6 +5,7 @@ import { InvalidArgumentError, Option, type Command } from "commander";
 import { mapKey } from "../../protocol/model/map-key.ts";
 import { changesLabel, resumeLabel } from "../../protocol/compute/resume.ts";
 import { limits } from "../../protocol/limits.ts";
+import { ownTask } from "../../sdk/submit/command-calls.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { wholeNumber } from "../invocation/options.ts";
 import { jobsHint } from "../invocation/parallel-flags.ts";
@@ -101,10 +102,9 @@ export function labelOf(
  */
 function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flags: SubmitFlags) {
   const { jobs: limit, key } = flags;
-  const { SKEIN_JOB, SKEIN_TASK } = process.env;
   if (limit === undefined) return {};
   // A submit that is repeated, with --key or by a task's next attempt, must be identical to the first.
-  const submit = key ?? (skein.client.hasPass ? `${SKEIN_JOB}/${SKEIN_TASK}` : randomUUID());
+  const submit = key ?? (skein.client.hasPass ? ownTask() : randomUUID());
   const own = digest([submit, task.name, task.command?.argv]);
   const ofMap = task.policy.concurrency ? {} : { key: mapKey(own) };
   return { concurrency: { ...ofMap, ...concurrency, limit } };

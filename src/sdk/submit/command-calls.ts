@@ -57,6 +57,11 @@ async function createOnce(creating: Promise<void>): Promise<boolean> {
   }
 }
 
+/** The command's task, which is the same in all of its attempts. Job ids are random, so no other cluster has it. */
+export function ownTask(): string {
+  return `${process.env["SKEIN_JOB"]}/${process.env["SKEIN_TASK"]}`;
+}
+
 /** The latest receipt with this key, of any attempt or of the job that this one retries. `client` needs the task token. */
 export async function findReceipt(client: Client, key: string, signal: AbortSignal | undefined) {
   const { records } = await client.attemptSteps({ after: 0, version: 2 }, { signal });

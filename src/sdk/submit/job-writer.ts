@@ -22,7 +22,7 @@ import type { Dependency } from "../../protocol/model.ts";
 import { packedBefore } from "../bundling/same-code.ts";
 import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
-import type { DetachedSubmit, EarlierJob } from "./detached-by-command.ts";
+import type { DetachedSubmit, EarlierJob, SubmitIdentity } from "./detached-by-command.ts";
 import type { InputPart } from "./inputs.ts";
 import { withEarlierRecipes, withoutCpuMentions } from "./same-environment.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
@@ -168,17 +168,22 @@ export class JobWriter {
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const submitter = multiplexed(this.#client) ?? this.#client;
-    const job = await this.#once<Receipt>({ jobs, lines: part.body, isOpen: false }, (step) =>
-      this.#uploads.sendWith<Receipt>(
-        payloads,
-        signal,
-        () =>
-          submitter.submit(
-            { head: this.#head(jobs, { payloads: [...part.payloads.keys()] }), lines: part.body },
-            { signal, cancelOnAbort: true, traceparent, waitMs, step },
-          ),
-        bundle,
-      ),
+    const job = await this.#once<Receipt>(
+      { jobs, lines: part.body, isOpen: false },
+      ({ step, key }) =>
+        this.#uploads.sendWith<Receipt>(
+          payloads,
+          signal,
+          () =>
+            submitter.submit(
+              {
+                head: this.#head(jobs, { key, payloads: [...part.payloads.keys()] }),
+                lines: part.body,
+              },
+              { signal, cancelOnAbort: true, traceparent, waitMs, step },
+            ),
+          bundle,
+        ),
     );
     if (job.skipped) return job;
     if (this.#wasThere(job) && job.state === "cancelled") throw this.#cancelled(job);
@@ -200,17 +205,17 @@ export class JobWriter {
     if (first) await this.#uploads.put(first.payloads, options.signal);
     const more = { open: true, ...(first && { payloads: [...first.payloads.keys()] }) };
     const lines = first?.body ?? "";
-    const open = (step: string | undefined) =>
+    const open = ({ step, key }: SubmitIdentity) =>
       this.#client.submit(
-        { head: this.#head(jobs, more), lines },
+        { head: this.#head(jobs, { ...more, key }), lines },
         // If this were in the spec, keys and claims would not match the jobs of earlier releases.
         { ...this.#call(), cancelOnAbort: true, ifClientGone: "cancel", traceparent, step },
       );
-    const job = await this.#once({ jobs, lines, isOpen: true }, (step) =>
+    const job = await this.#once({ jobs, lines, isOpen: true }, (identity) =>
       this.#uploads.sendWith(
         bundle,
         options.signal,
-        () => whenThereIsRoom(options.signal, () => open(step)),
+        () => whenThereIsRoom(options.signal, () => open(identity)),
         bundle,
       ),
     );
@@ -222,16 +227,16 @@ export class JobWriter {
     return job;
   }
 
-  #once<Job>(
+  #once<Job extends Receipt>(
     { jobs, ...inputs }: Pick<DetachedSubmit, "lines" | "isOpen"> & { jobs: ReadonlySet<string> },
-    send: (step: string | undefined) => Promise<Job>,
+    send: (identity: SubmitIdentity) => Promise<Job>,
   ): Promise<Job | EarlierJob> {
     const { mayBeRepeat, step, options } = this.#plan;
-    const sendIn = (from: string | undefined) => this.#submitted(() => send(from));
-    if (!mayBeRepeat) return sendIn(step);
+    const sendAs = (identity: SubmitIdentity) => this.#submitted(() => send(identity));
+    if (!mayBeRepeat) return sendAs({ step, key: options.key });
     const submit = { spec: this.#head(jobs, {}).spec, ...inputs, signal: options.signal };
     return import("./detached-by-command.ts").then(({ submitOnce }) =>
-      submitOnce(this.#client, submit, sendIn),
+      submitOnce(this.#client, submit, sendAs),
     );
   }
 
@@ -374,13 +379,16 @@ export class JobWriter {
     return new SkeinError("key_reused", message, { cause });
   }
 
-  #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {
+  #head(
+    jobs: ReadonlySet<string>,
+    more: { key?: string | undefined; open?: boolean; payloads?: string[] },
+  ) {
     const spec = this.#packedBefore ?? this.#plan.spec;
     const after = this.#dependencies(jobs);
     // JSON omits the fields that are undefined.
     return {
       spec: after.length > 0 ? { ...spec, after } : spec,
-      key: this.#plan.options.key,
+      key: more.key,
       open: more.open,
       outlive: this.#plan.options.detached || undefined,
       inheritsTenant: this.#plan.options.tenant === null ? (false as const) : undefined,

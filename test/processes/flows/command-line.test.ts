@@ -129,13 +129,55 @@ describe.each([
   });
 });
 
-test("a command is refused a detached map that is too large to compare with the earlier one", async () => {
-  const script = `seq 1 100000 | skein map --detach --name large --delay 1h --input - -- echo; exit 1`;
-  const parent = start("run --attempts 2 --backoff 1ms", script);
-  await parent.code;
-  expect(parent.said.stderr).toContain("already submitted this detached map");
-  expect(await jobs("task:large")).toMatchObject([{ tasks: 100_000, state: "waiting" }]);
+/** A job that names a cluster does not get a task token. */
+const withoutTaskToken = () => `--env SKEIN_URL=${cluster.url} --env SKEIN_TOKEN=${cluster.token}`;
+
+describe("a command without a task token", () => {
+  test.each([
+    ["run", "skein run --detach --delay 1h -- true"],
+    // Each attempt has another directory, and each -j another concurrency key.
+    ["map", "skein map --detach -j 2 --delay 1h --input 1..2 -- echo"],
+  ])("gets the earlier jobs of %s --detach, unless they were cancelled", async (name, call) => {
+    const file = join(folder, `ids-without-token-${name}`);
+    const parent = start(
+      `run --attempts 3 --backoff 1ms ${withoutTaskToken()}`,
+      `one=$(${call}); other=$(${call}); echo $one $other >> ${file}
+       [ $SKEIN_ATTEMPT = 1 ] && skein job cancel $other; [ $SKEIN_ATTEMPT = 3 ]`,
+    );
+    expect(await parent.code, parent.said.stderr).toBe(0);
+    const ids = readFileSync(file, "utf8").trim().split(/\s/);
+    const [kept, cancelled, , replacement] = ids;
+    expect(ids).toEqual([kept, cancelled, kept, replacement, kept, replacement]);
+    expect(new Set(ids).size).toBe(3);
+  });
+
+  test("does not get the detached job of another task", async () => {
+    const script = "skein run --detach --name per-task --delay 1h -- true";
+    const parent = start(`map --input 1..2 ${withoutTaskToken()}`, script);
+    expect(await parent.code, parent.said.stderr).toBe(0);
+    expect(await jobs("task:per-task")).toHaveLength(2);
+  });
+
+  test("waits for the job that it has detached with a --key", async () => {
+    // The command cannot lend its CPU, so both jobs must fit.
+    const run = "skein run --needs cpu=0.1 --key own";
+    const script = `${run} --detach -- true && ${run} -- true`;
+    const parent = start(`run --needs cpu=0.1 ${withoutTaskToken()}`, script);
+    expect(await parent.code, parent.said.stderr).toBe(0);
+  });
 });
+
+test.each(["with", "without"])(
+  "a command %s a task token is refused a detached map that is too large to compare with the earlier one",
+  async (how) => {
+    const script = `seq 1 100000 | skein map --detach --name large-${how} --delay 1h --input - -- echo; exit 1`;
+    const flags = how === "with" ? "" : withoutTaskToken();
+    const parent = start(`run --attempts 2 --backoff 1ms ${flags}`, script);
+    await parent.code;
+    expect(parent.said.stderr).toContain("already submitted this detached map");
+    expect(await jobs(`task:large-${how}`)).toMatchObject([{ tasks: 100_000, state: "waiting" }]);
+  },
+);
 
 test.each(["run", "map --input 1..1"])(
   "%s says once that its task is held, and continues after the command that it names",

@@ -7,7 +7,7 @@ import { referenceMark } from "../../../values/inspect.ts";
 import { isEager } from "../../steps/invoke-inputs.ts";
 import { digestOf } from "./call-keys.ts";
 import type { ChildCall, ChildIdentity } from "./child-names.ts";
-import { callingTask, load, type Skein } from "./slot-sdk.ts";
+import { callingTask, load, retainedJob, type Skein } from "./slot-sdk.ts";
 import { TaskProducer } from "./task-producer.ts";
 
 /** `submit` resolves to a handle. */
@@ -29,7 +29,7 @@ export function onceIfDetached(call: ChildCall, identity: ChildIdentity): Submit
     const id = await once({
       submit: async (receipt): Promise<string> => Object((handle = await submit(receipt))).id,
       async mayReuse(job) {
-        const view = await viewOf(skein, job);
+        const view = await retainedJob(skein.client, job);
         const isWhole = !view?.open && !view?.incomplete;
         if (isWhole && view?.state === "cancelled") return false;
         if (isWhole && exactInput !== undefined) return true;
@@ -61,16 +61,6 @@ function exactInputOf({ input, isMany }: ChildCall): string | undefined {
   } catch {
     // It has a promise, or the submit reports it as invalid.
     return undefined;
-  }
-}
-
-/** Resolves to undefined if the job is no longer retained. */
-async function viewOf({ client }: Skein, job: string) {
-  try {
-    return await client.job(job);
-  } catch (error) {
-    if (error instanceof SkeinError && error.code === "not_found") return undefined;
-    throw error;
   }
 }
 

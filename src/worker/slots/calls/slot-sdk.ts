@@ -18,6 +18,7 @@ export { selectedJobs } from "../../../client/named/selected-jobs.ts";
 export { enqueueSql } from "../../../client/named/sql.ts";
 export type { Enqueued, JobToEnqueue, JobCalls } from "../../../client/named/types.ts";
 export type { WaiterName } from "../../../client/named/waiter-connection.ts";
+export { retainedJob } from "../../../client/retained-job.ts";
 export { producerPaths } from "../../../protocol/producer-paths.ts";
 export type { Transport } from "../../../client/transport.ts";
 export type { Saved } from "../../../sdk/data/saves.ts";
