@@ -48,6 +48,8 @@ export interface InputOptions extends ReadOptions {
   readonly sends?: boolean;
   /** If set, paths are spelled and ordered as by a bash with these variables. */
   readonly bashEnv?: NodeJS.ProcessEnv | undefined;
+  /** Whether the inputs are for a line of --bash. */
+  readonly isBash?: boolean;
 }
 
 export interface RowOptions extends ReadOptions, Omit<LayoutOptions, "name"> {}
@@ -148,7 +150,7 @@ async function find(
 
 async function matching(
   word: string,
-  { cwd, sends, say, bashEnv }: InputOptions,
+  { cwd, sends, say, bashEnv, isBash }: InputOptions,
 ): Promise<MapInputs> {
   if (!/[*?[{]/.test(word)) {
     throw usageError(
@@ -164,12 +166,32 @@ async function matching(
   const paths = bashEnv
     ? await (await import("./bash-paths.ts")).bashPaths(word, cwd, bashEnv, say)
     : await glob(pattern, from, say);
+  if (bashEnv && !isBash) checkNoneAdded(word, cwd, paths, await glob(pattern, from, () => {}));
   if (paths.length > 0 && sends)
     return toSend(paths, [cwd, (await fixedPart(pattern, from)).folder]);
   if (paths.length > 0) return { items: paths, size: paths.length };
   throw usageError(
     `--input: no ${withSlashes(word).endsWith("/") ? "directory" : "file"} matches "${word}".`,
     'Check the pattern and the current directory. A pattern that ends with "/" selects directories.',
+  );
+}
+
+/**
+ * A pattern selects each existing file once, whereas bash also gives directories, missing names and repeats. A command
+ * after `--` has no shell, so either may be meant, and a wrong guess would make `rm -r {}` delete too much.
+ */
+function checkNoneAdded(
+  word: string,
+  cwd: string,
+  ofBash: readonly string[],
+  selected: readonly string[],
+): void {
+  const unmatched = new Set(selected);
+  const added = ofBash.find((path) => !unmatched.delete(resolve(cwd, path)));
+  if (added === undefined) return;
+  throw usageError(
+    `--input "${word}" is ambiguous with --here, because only a shell would add "${added}" to its inputs.`,
+    "To include directories and all else that bash gives, use --bash instead of --. Otherwise narrow the pattern, or use --cwd . instead of --here.",
   );
 }
 

@@ -92,6 +92,29 @@ test("only --here keeps paths relative", async () => {
     expect(await lines(flags)).toBe(`wc ${process.cwd()}/LICENSE\n`.repeat(2));
 });
 
+test.each([
+  ["*", "sub"],
+  ["**/", ""],
+  ["{a,c}.log", "c.log"],
+  ["{a*,*.log}", "a.log"],
+])("after --, %s is refused if --here would add an input to it", async (pattern, added) => {
+  const at = await folderWith({ "a.log": "", "sub/b.log": "" });
+  const map = (command: string) =>
+    run(`map --dry-run --here --input ${at()}/${pattern} ${command}`);
+  const refused = await map("-- rm");
+  expect(refused).toMatchObject({ code: 2, stdout: "" });
+  expect(refused.stderr).toContain(`"${at()}/${added}"`);
+  expect((await map("--bash rm")).stdout).toContain(`rm ${at()}/${added}\n`);
+});
+
+test("after --, --here accepts a pattern for only files or only directories", async () => {
+  const at = await folderWith({ "a.log": "", "sub/b.log": "" });
+  const { stdout } = await run(
+    `map --dry-run --here --input ${at("**/*.log")} --input ${at("*/")} -- ls`,
+  );
+  expect(stdout).toBe(`ls ${at("a.log")}\nls ${at("sub/b.log")}\nls ${at("sub/")}\n`);
+});
+
 test("{//} ignores the final slash of a directory", async () => {
   const line = (flag: string) => run(`map --dry-run --grid a=d/e/,d/,/ ${flag} 'ls {a//}'`);
   expect((await line("--bash")).stdout).toBe("ls d\nls .\nls /\n");

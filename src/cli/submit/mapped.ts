@@ -248,6 +248,7 @@ async function inputsOf(
     null: options.null,
     sends: sends && options.cwd === undefined,
     bashEnv: options.here ? cli.io.env : undefined,
+    isBash,
   };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, lines)] : []),
