@@ -126,6 +126,14 @@ test("--out restores the files of skipped inputs, and a changed input is refused
   expect([saved, existsSync("out/c.txt")]).toEqual([["a", "b"], false]);
 });
 
+test("a resume may add --exclude, but removing it runs the inputs again", async () => {
+  const resume = async (flags: string) =>
+    (await skein(`map --resume ${flags} -- touch {}.tmp`)).stderr;
+  await resume("--input 1..1");
+  expect(await resume("--input 1..2 --exclude 2.tmp")).toContain("Skipped 1 of 2 inputs");
+  expect(await resume("--input 2..2")).toContain("Skipped 0 of 1 input");
+});
+
 test("another user's job with the same command is not resumed", async () => {
   await map("--input 1..2");
   const { stdout } = await skein("token create ana --role submitter");

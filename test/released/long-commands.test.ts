@@ -68,18 +68,21 @@ describe(`with ${previousRelease}`, () => {
     expect(after, after.stderr).toMatchObject({ code, stdout: before.stdout });
   });
 
-  test("a map that it has begun is resumed without repeating a task", async () => {
-    const cwd = (await folderWith())();
-    const map = (last: number) =>
-      `skein map --cwd . --resume --input 1..${last} --bash 'echo {} | tee -a ran'`;
-    await runScript(map(2), { cli: old.cli, cluster: today, cwd });
-    const resumed = await runScript(`${map(3)} > /dev/null; sort ran`, {
-      cli,
-      cluster: today,
-      cwd,
-    });
-    expect(resumed.stdout, resumed.stderr).toBe("1\n2\n3\n");
-  });
+  test.for(["--cwd .", "--dir in --exclude .venv"])(
+    "a map that it has begun with %s is resumed without repeating a task",
+    async (flags) => {
+      const cwd = (await folderWith(files))();
+      const map = (last: number) =>
+        `skein map ${flags} --resume --input 1..${last} --bash 'echo {} | tee -a ${cwd}/ran'`;
+      await runScript(map(2), { cli: old.cli, cluster: today, cwd });
+      const resumed = await runScript(`${map(3)} > /dev/null; sort ran`, {
+        cli,
+        cluster: today,
+        cwd,
+      });
+      expect(resumed.stdout, resumed.stderr).toBe("1\n2\n3\n");
+    },
+  );
 
   test("its cluster does not run a command of --here without the variables", async () => {
     const result = await runScript("skein run --here -- echo ran", {

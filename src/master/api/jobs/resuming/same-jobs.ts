@@ -2,6 +2,7 @@
 
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
+import { excludeVariable } from "../../../../protocol/data/kept-files.ts";
 import { isSentLayout } from "../../../../values/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
@@ -28,25 +29,33 @@ export async function* sameJobs(
     fieldIs("by", spec.by),
     fieldIs(labelPrefix + resumeLabel, spec.labels[resumeLabel] ?? ""),
   ];
-  const isHere = ({ code }: MapSpec) => code.kind === "command" && savedVariablesName in code.env;
   for (const { number } of await matchingJobs(context, terms, states, { upTo })) {
     const job = await unlessDeleted(context, number);
     if (!job) continue;
-    const mayBeEarlier = isHere(spec) && !isHere(job.spec);
-    const ignored = ["PATH", savedVariablesName, ...(mayBeEarlier ? earlierHereVariables : [])];
+    const ignored = ignoredVariables(spec, job.spec);
     if (commandOf(job.spec, ignored) === commandOf(spec, ignored)) yield job;
   }
 }
 
-/**
- * Leaves out what only decides where and when the command runs, so a resume may have more memory or time. On a shared
- * disk it also leaves out PATH and the saved variables, which differ in the next terminal. The CLI compares those.
- */
+function ignoredVariables(spec: MapSpec, earlier: MapSpec): string[] {
+  const has = ({ code }: MapSpec, name: string) => code.kind === "command" && name in code.env;
+  const isAdded = (name: string) => has(spec, name) && !has(earlier, name);
+  const isOnSharedDisk = spec.code.kind === "command" && spec.code.cwd !== undefined;
+  return [
+    // These differ in the next terminal. The CLI compares the saved variables.
+    ...(isOnSharedDisk ? ["PATH", savedVariablesName] : []),
+    ...(isAdded(savedVariablesName) ? earlierHereVariables : []),
+    // Results from which nothing was excluded lack no file that the resume asks for.
+    ...(isAdded(excludeVariable) ? [excludeVariable] : []),
+  ];
+}
+
+/** Leaves out what only decides where and when the command runs, so a resume may have more memory or time. */
 function commandOf(spec: MapSpec, ignored: readonly string[]): string | undefined {
   if (spec.code.kind !== "command") return undefined;
   const { argv, fill, cwd, stdin, pieces, env } = spec.code;
   const variables = Object.entries(env)
-    .filter(([name]) => !ignored.includes(name) || cwd === undefined)
+    .filter(([name]) => !ignored.includes(name))
     .sort(([a], [b]) => (a < b ? -1 : 1));
   const names = sentContents(spec).map(([name]) => name);
   const environment = environmentOf(spec);
