@@ -13,10 +13,10 @@ interface FlagRule {
   readonly hint: string;
 }
 
-const sentFolders: FlagRule = {
+const excludedNames: FlagRule = {
   flags: ["--exclude"],
-  require: ["--in", "--dir"],
-  hint: "Omit it, because no directory is sent.",
+  exclude: ["--cwd", "--here"],
+  hint: "Omit it, because the files of that directory are neither sent nor kept.",
 };
 const sentFiles: FlagRule = {
   flags: ["--ignore-mtimes"],
@@ -42,7 +42,7 @@ export const flagRules: Readonly<Record<string, readonly FlagRule[]>> = {
       require: ["--detach"],
       hint: "Omit it. For the result as JSON, use --detach, and then `skein results JOB -f`.",
     },
-    sentFolders,
+    excludedNames,
     sentFiles,
   ],
   map: [
@@ -67,7 +67,7 @@ export const flagRules: Readonly<Record<string, readonly FlagRule[]>> = {
       hint: "Give it to `skein output JOB -f` instead, which prints the job's output.",
     },
   ],
-  "schedule set": [sentFolders, sentFiles],
+  "schedule set": [excludedNames, sentFiles],
   up: [{ flags: ["--app-output"], require: ["--app"], hint: "Add --app FILE." }, builds],
   join: [builds],
   worker: [masters, builds],

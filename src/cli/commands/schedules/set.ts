@@ -182,7 +182,9 @@ async function taskOf(
 }
 
 function checkNoCommandFlags(options: SetOptions, what: string): void {
-  const flag = (["bash", "in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
+  const flag = (["bash", "in", "dir", "exclude", "cwd", "env", "name"] as const).find(
+    (one) => one in options,
+  );
   if (flag === undefined) return;
   const hint = "Pass what the task needs with --input.";
   throw usageError(`--${flag} applies to a command, not to ${what}.`, hint);
