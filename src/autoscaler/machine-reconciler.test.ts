@@ -85,3 +85,18 @@ test("a name is used again only after the leader has forgotten its worker", () =
 test("machines with names above a lowered maximum count toward it", () => {
   expect(adds(keeperOf(2).pass(9, 2, { 7: "closed" }))).toEqual(["1 add 1"]);
 });
+
+test("an inherited name is removed once, and never without a worker that has ended", () => {
+  const { pass } = keeperOf(0);
+  expect(pass(9, 0, { 1_001: "ended", 1_002: "up" })).toEqual(["0 remove 1001"]);
+  expect(pass(7_200, 0)).toEqual([]);
+});
+
+test("it is not settled while a machine may exist without a worker", () => {
+  const { keeper, pass } = keeperOf(1);
+  expect(keeper.isSettled).toBe(false);
+  pass(9, 1);
+  expect(keeper.isSettled).toBe(false);
+  pass(1, 1, { 1: "up" });
+  expect(keeper.isSettled).toBe(true);
+});

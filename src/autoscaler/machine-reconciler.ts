@@ -7,10 +7,14 @@
 // - At most one script runs for a name at a time.
 // - A cloud may carry out a request after its script was killed. So if the outcome of a name's last `add` is unknown,
 //   the name is removed a second time later, unless its machine has joined by then.
+//
+// Those rules assume that nobody else uses the names (machine-names.ts). That does not hold for an inherited name, so it
+// is removed only while the leader lists its worker.
 
 import { exponentialMs } from "../lib/backoff.ts";
 import { limits } from "../protocol/limits.ts";
 import type { PoolHeartbeat, PoolOrders } from "../protocol/services/pool-routes.ts";
+import { isInherited } from "./machine-names.ts";
 import type { ScalingTimes } from "./times.ts";
 
 export interface Script {
@@ -57,6 +61,11 @@ export class MachineReconciler {
     this.#times = times;
     for (let machine = 1; machine <= max; machine++)
       this.#names.set(machine, unwanted("check", true));
+  }
+
+  /** Whether every machine that it knows of has a worker, so that the leader knows of it too. */
+  get isSettled(): boolean {
+    return this.#names.values().every(({ kind }) => kind === "free" || kind === "joined");
   }
 
   /** Returns the fields for the next heartbeat. */
@@ -119,6 +128,7 @@ export class MachineReconciler {
       if (name.kind === "asked") [this.#failures, this.#addAt, this.#trouble] = [0, now, null];
       return { kind: "joined" };
     }
+    if (isInherited(machine)) return { kind: "free", checkAt: Infinity };
     if (name.kind === "joined") return unwanted("ended", true);
     if (name.kind === "free" && now >= name.checkAt) return unwanted("check", false);
     if (name.kind !== "asked" || now < name.until) return name;

@@ -42,6 +42,8 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
       return { worker, line };
     };
     const client = atlas.client();
+    const prefix = `gpu-${(await client.whoami()).journalId.slice(0, 6)}`;
+    const [one, two, three] = [`${prefix}-1`, `${prefix}-2`, `${prefix}-3`];
     const places = async () => {
       const { replicaList } = await client.service("web");
       return replicaList.map(({ worker, state }) => `${worker} ${state}`).toSorted();
@@ -63,27 +65,27 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
     const why = async () => (await client.serviceWhy("web")).verdict;
     await expect
       .poll(why)
-      .toMatch(/No worker has joined\. Pool gpu has requested \d machines? \(gpu-1/);
+      .toMatch(/No worker has joined\. Pool gpu has requested \d machines? \(gpu-\w{6}-1/);
     const [b, c] = [await network.add("borealis"), await network.add("cygnus")];
-    const first = await boot("gpu-1", b);
+    const first = await boot(one, b);
     const again = await c.skein(["join", "--pool", "gpu"], first.line);
     expect(again.stderr).toMatch(/invitation has no uses left/);
-    const second = await boot("gpu-2", c);
-    await expect.poll(places).toEqual(["gpu-1 ready", "gpu-1 ready", "gpu-2 ready"]);
+    const second = await boot(two, c);
+    await expect.poll(places).toEqual([`${one} ready`, `${one} ready`, `${two} ready`]);
 
     // One replica remains on each host, and the two fit on one.
     await atlas.skein(["service", "set", "web", "--replicas", "2"]);
     expect(await second.worker.ended(240_000)).toBe(0);
-    expect(await places()).toEqual(["gpu-1 ready", "gpu-1 ready"]);
-    await until(() => !isOrdered("gpu-2"));
+    expect(await places()).toEqual([`${one} ready`, `${one} ready`]);
+    await until(() => !isOrdered(two));
 
     await c.loseDisk();
     await c.boot();
     await atlas.skein(["service", "set", "web", "--replicas", "3", "--detach"]);
-    await boot("gpu-2", c);
-    await expect.poll(places).toEqual(["gpu-1 ready", "gpu-1 ready", "gpu-2 ready"]);
+    await boot(two, c);
+    await expect.poll(places).toEqual([`${one} ready`, `${one} ready`, `${two} ready`]);
     await atlas.skein(["service", "remove", "web"]);
     await expect.poll(async () => (await client.workers()).total).toBe(0);
-    expect(["gpu-1", "gpu-2", "gpu-3"].filter(isOrdered)).toEqual([]);
+    expect([one, two, three].filter(isOrdered)).toEqual([]);
   });
 });

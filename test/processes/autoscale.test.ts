@@ -13,22 +13,32 @@ const quick =
   "scalingLookMs=200,poolWaitMs=200,poolGrowMs=200,poolHorizonMs=1000,poolIdleMs=2000,poolShrinkMs=200," +
   "poolRetryMs=100,poolRetryMaxMs=400,poolLostMs=500,poolLeaseMs=5000";
 
+interface CloudOptions {
+  readonly masters?: number;
+  readonly account?: string;
+  /** The cap on the feature level, which a master reads whenever it starts. */
+  readonly level?: { SKEIN_FEATURE_LEVEL?: string };
+}
+
 /** A cluster without workers, and commands that serve its pool `gpu`. */
 class Cloud implements AsyncDisposable {
   readonly cluster: ProcessCluster;
   readonly client: Client;
+  /** The folder of the machines, which clusters can share like a cloud account. */
+  readonly account: string;
   readonly #commands: Said[] = [];
 
-  constructor(cluster: ProcessCluster) {
+  constructor(cluster: ProcessCluster, account = join(cluster.dir, "machines")) {
     this.cluster = cluster;
+    this.account = account;
     this.client = createClient({ masters: cluster.urls, token: cluster.token, retryMs: 120_000 });
-    mkdirSync(this.path("machines"));
+    mkdirSync(account, { recursive: true });
   }
 
-  static async start(masters = 1): Promise<Cloud> {
-    const env = () => ({ SKEIN_SCALING_TIMES: quick });
+  static async start({ masters = 1, account, level }: CloudOptions = {}): Promise<Cloud> {
+    const env = () => ({ SKEIN_SCALING_TIMES: quick, ...level });
     const masterArgs = ["--listen", "127.0.0.1"];
-    return new Cloud(await ProcessCluster.start({ workers: 0, masters, masterArgs, env }));
+    return new Cloud(await ProcessCluster.start({ workers: 0, masters, masterArgs, env }), account);
   }
 
   path(name: string): string {
@@ -37,7 +47,7 @@ class Cloud implements AsyncDisposable {
 
   get env() {
     const { urls, token, dir } = this.cluster;
-    const program = { SKEIN: `${process.execPath} ${cli}`, MACHINES: this.path("machines") };
+    const program = { SKEIN: `${process.execPath} ${cli}`, MACHINES: this.account };
     return { ...program, SKEIN_URL: urls.join(","), SKEIN_TOKEN: token, TEST_CLUSTER: dir };
   }
 
@@ -56,7 +66,7 @@ class Cloud implements AsyncDisposable {
   }
 
   machines(): string[] {
-    return readdirSync(this.path("machines")).toSorted();
+    return readdirSync(this.account).toSorted();
   }
 
   read(name: string): string {
@@ -110,7 +120,10 @@ describe
         before: 'export DATA_MAX=1GiB; echo "[$SKEIN_TOKEN]" >token-seen',
       });
       const job = await cloud.hold(5);
-      await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
+      const prefix = `gpu-${(await client.whoami()).journalId.slice(0, 6)}`;
+      await expect
+        .poll(() => cloud.workers())
+        .toEqual([`${prefix}-1 active 1`, `${prefix}-2 active 1`]);
       await expect
         .poll(async () => (await client.why(job, 4)).verdict)
         .toMatch(/Pool gpu has reached its maximum of 2 machines\.$/);
@@ -132,11 +145,54 @@ describe
       const second = await cloud.hold(1);
       await expect
         .poll(() => cloud.workers())
-        .toEqual([expect.stringMatching(/^gpu-[12] active 1$/)]);
+        .toEqual([expect.stringMatching(/^gpu-\w{6}-[12] active 1$/)]);
       await cloud.release(second);
       await cloud.isEmpty();
       command.child.kill("SIGTERM");
       expect(await command.ended()).toBe(0);
+    });
+
+    test("removes neither another cluster's machines nor a person's, although their pool has the same name", async ({
+      expect,
+    }) => {
+      await using production = await Cloud.start();
+      await using staging = await Cloud.start({ account: production.account });
+      mkdirSync(join(production.account, "gpu-1"));
+      await production.autoscale("1..1").says(/is up/);
+      const before = production.machines();
+      expect(before).toHaveLength(2);
+
+      const job = await staging.hold(1);
+      await staging.autoscale("0..1").says(/is up/);
+      expect(staging.machines()).toHaveLength(3);
+      await staging.release(job);
+      await expect.poll(() => staging.workers()).toEqual([]);
+      expect(production.machines()).toEqual(before);
+      expect(await production.workers()).toEqual([expect.stringMatching(/ active 0$/)]);
+    });
+
+    test("keeps the names of 0.11.0 until the feature level rises, and then removes those machines too", async ({
+      expect,
+    }) => {
+      const level: CloudOptions["level"] = { SKEIN_FEATURE_LEVEL: "11" };
+      await using cloud = await Cloud.start({ level });
+      const job = await cloud.hold(1);
+      const command = cloud.autoscale("0..2");
+      const old = expect.stringMatching(/^gpu-\d active 1$/);
+      await expect.poll(() => cloud.workers()).toEqual([old]);
+
+      delete level.SKEIN_FEATURE_LEVEL;
+      await cloud.cluster.killMaster();
+      await cloud.cluster.startMaster();
+      await until(() => /remove gpu-\w{6}-2/.test(cloud.read("calls")));
+      const more = await cloud.hold(1);
+      await command.says(/gpu-\w{6}-\d is up/);
+      await expect
+        .poll(() => cloud.workers())
+        .toEqual(expect.arrayContaining([old, expect.stringMatching(/^gpu-\w{6}-\d active 1$/)]));
+      await cloud.release(job);
+      await cloud.release(more);
+      await cloud.isEmpty();
     });
 
     test("says why when add fails, hangs or makes a machine that never joins, and leaves nothing behind", async ({
@@ -161,16 +217,16 @@ describe
       await fault(
         "fail",
         "",
-        /--add failed for gpu-1: exit code 3[^]*no quota/,
-        /failed to add gpu-\d/,
+        /--add failed for gpu-\w{6}-1: exit code 3[^]*no quota/,
+        /failed to add gpu-\w{6}-\d/,
       );
-      await fault("hang", "poolScriptMs=2000", /timed out/, /failed to add gpu-\d/);
+      await fault("hang", "poolScriptMs=2000", /timed out/, /failed to add gpu-\w{6}-\d/);
       await until(() => !isAlive(Number(cloud.read("sleeper"))));
       await fault(
         "dud",
         "poolJoinMs=1000",
-        /gpu-1 did not join in time/,
-        /requested gpu-\d, but it did not join/,
+        /gpu-\w{6}-1 did not join in time/,
+        /requested gpu-\w{6}-\d, but it did not join/,
       );
       expect((await cloud.client.why(job, 0)).verdict).toMatch(/its `skein autoscale` has stopped/);
 
@@ -183,7 +239,7 @@ describe
     test("has one command at a time, and survives its death and a change of leader", async ({
       expect,
     }) => {
-      await using cloud = await Cloud.start(2);
+      await using cloud = await Cloud.start({ masters: 2 });
       const job = await cloud.hold(1);
       // This command dies when its script has made a machine that will never join, and before it knows so.
       const first = cloud.autoscale("0..3", {
@@ -200,7 +256,7 @@ describe
         .toContain(`Pool gpu has requested 1 machine (${dud})`);
       first.child.kill("SIGKILL");
       await until(() => !isAlive(Number(cloud.read("script"))));
-      const busy = expect.stringMatching(/^gpu-\d active 1$/);
+      const busy = expect.stringMatching(/^gpu-\w{6}-\d active 1$/);
       await expect.poll(() => cloud.workers()).toEqual([busy]);
       const [name] = (await cloud.client.workers()).items.map(({ id }) => id);
       const callsOf = (machine: string | undefined) =>

@@ -29,6 +29,7 @@ export const breaks: readonly Break[] = [
   { name: "SKEIN_TOKEN_FILE" },
   { name: "https://example.com/skein" },
   { name: "--url" },
+  { name: "SKEIN_WORKER" },
   { name: 'connect({ token: "" })' },
 
   { name: "begun", declaration: ["sdk/undone-task.d.ts", /readonly begun.*/] },

@@ -107,7 +107,7 @@ export class CloudModel {
 
   #workerOf(number: number) {
     const { workers, workerNumbers } = this.cluster.state;
-    const worker = workers.get(workerNumbers.get(`gpu-${number}`) ?? 0);
+    const worker = workers.get(workerNumbers.get(`gpu-test-${number}`) ?? 0);
     return worker && !isAway(worker) ? worker : undefined;
   }
 
@@ -118,7 +118,7 @@ export class CloudModel {
     if (worker?.term !== cluster.state.term) {
       machine.joinedAt ??= this.#now;
       cluster.worker(
-        `gpu-${number}`,
+        `gpu-test-${number}`,
         { cpu: 2_000 },
         { pool: "gpu", incarnation: machine.incarnation },
       );

@@ -9,7 +9,7 @@ test("after any faults no machine exists twice, none is left over, and all work 
     expect(() => model.run(45, "rough"), `seed ${seed}`).not.toThrow();
     expect(() => model.run(120, "calm"), `seed ${seed}`).not.toThrow();
     const { jobs, finished, workers } = model.cluster.state;
-    const names = [...model.machines.keys()].map((machine) => `gpu-${machine}`);
+    const names = [...model.machines.keys()].map((machine) => `gpu-test-${machine}`);
     const found = { seed, jobs: jobs.size - finished.size, machines: names.length };
     expect(found).toEqual({ seed, jobs: 0, machines: model.min });
     const known = [...workers.values()].map(({ info, state }) => `${info.id} ${state}`);

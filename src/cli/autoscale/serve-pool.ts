@@ -3,6 +3,7 @@
 // reconciler's state is discarded.
 
 import { randomBytes } from "node:crypto";
+import { machineName } from "../../autoscaler/machine-names.ts";
 import { MachineReconciler, type Script } from "../../autoscaler/machine-reconciler.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
 import type { Client } from "../../client/index.ts";
@@ -10,11 +11,7 @@ import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import {
-  machineName,
-  type PoolHeartbeat,
-  type PoolOrders,
-} from "../../protocol/services/pool-routes.ts";
+import type { PoolHeartbeat, PoolOrders } from "../../protocol/services/pool-routes.ts";
 import { makeInvitation } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Io } from "../process/io.ts";
@@ -55,6 +52,8 @@ export class PoolServer {
   readonly #options: PoolOptions;
   readonly #command = randomBytes(8).toString("hex");
   #tenure: Tenure | undefined;
+  /** It changes only between tenures. */
+  #tag: string | undefined;
   /** The messages that have been logged and still apply. */
   #said = new Set<string>();
 
@@ -86,8 +85,12 @@ export class PoolServer {
     const sentAt = performance.now();
     try {
       const answer = await this.#heartbeat(keeper ? "serving" : "waiting", keeper, signal);
-      if (answer.kind === "serving") return this.#follow(answer, sentAt);
+      if (answer.kind === "serving" && this.#keepsTag(answer)) return this.#follow(answer, sentAt);
       await this.#endTenure();
+      if (answer.kind === "serving") {
+        this.#tag = answer.tag;
+        return;
+      }
       const other =
         answer.on === null
           ? "The leader has changed, and another autoscaler may be managing"
@@ -100,6 +103,13 @@ export class PoolServer {
     }
   }
 
+  /** When the feature level rises, untagged machines first have to join or be removed, or nobody would know of them. */
+  #keepsTag({ tag }: PoolOrders): boolean {
+    return (
+      tag === this.#tag || (this.#tag === undefined && this.#tenure?.keeper.isSettled === false)
+    );
+  }
+
   #heartbeat(
     state: PoolHeartbeat["state"],
     keeper: MachineReconciler | undefined,
@@ -110,6 +120,7 @@ export class PoolServer {
       command: this.#command,
       on: idOfHost(),
       state,
+      tag: this.#tag,
       ...terms,
       ...keeper?.report(),
     };
@@ -141,7 +152,7 @@ export class PoolServer {
       ended: "has left",
     };
     const states = orders.workers.map(
-      ({ machine, state }) => `${machineName(pool, machine)} ${news[state]}.`,
+      ({ machine, state }) => `${machineName({ pool, tag: this.#tag }, machine)} ${news[state]}.`,
     );
     this.#report(states, orders.warnings);
     for (const script of tenure.keeper.follow(now, orders)) {
@@ -152,7 +163,7 @@ export class PoolServer {
 
   async #run(script: Script, { keeper, ending: { signal } }: Tenure): Promise<void> {
     const { pool, log } = this.#options;
-    const name = machineName(pool, script.machine);
+    const name = machineName({ pool, tag: this.#tag }, script.machine);
     if (script.why === "late") log.warn(`${name} did not join in time.`);
     const end = await this.#start(script, name, signal).catch((error: unknown) => {
       return { succeeded: false, how: asError(error).message.replace(/\.$/, ""), output: "" };

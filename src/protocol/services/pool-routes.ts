@@ -13,8 +13,11 @@ import type { RouteSpecs } from "../route.ts";
 export const poolNamePattern = /^[A-Za-z0-9][\w.-]{0,47}$/;
 
 const count = z.int().min(0).max(limits.poolMachinesMax);
-/** Machine 3 of the pool gpu has the name gpu-3. */
-const machine = count.min(1);
+/** src/autoscaler/machine-names.ts gives each number a name. The upper half is for inherited machines. */
+const machine = z
+  .int()
+  .min(1)
+  .max(2 * limits.poolMachinesMax);
 const some = <T extends z.ZodType>(item: T) =>
   z.array(item).max(limits.poolMachinesMax).default([]);
 
@@ -27,6 +30,8 @@ const poolHeartbeatSchema = z
      * `serving`: a leader has granted it the pool's lease, which has not expired. `stopping`: this is its last heartbeat.
      */
     state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
+    /** The tag in the names of its machines. It is absent until a leader has offered one. */
+    tag: name.optional(),
     min: count,
     max: count,
     /** What one machine offers, in thousandths. Memory is unlimited unless it is given. */
@@ -56,6 +61,8 @@ const servingSchema = lazyObject(() => ({
   kind: z.literal("serving"),
   /** How long after sending this heartbeat the command may run scripts. */
   leaseMs: z.int(),
+  /** The cluster's tag, from feature level 12 on. The other fields refer to the tag of the heartbeat. */
+  tag: z.string().optional(),
   /** How many machines should be up or starting. */
   wanted: z.int(),
   workers: z.array(z.object({ machine, incarnation: z.string(), state: z.enum(memberStates) })),
@@ -131,7 +138,3 @@ export const poolRoutes = {
     answer: poolAnswerSchema,
   },
 } as const satisfies Partial<RouteSpecs>;
-
-export function machineName(pool: string, number: number): string {
-  return `${pool}-${number}`;
-}

@@ -25,15 +25,15 @@ export function defineAutoscale(autoscale: Command, cli: Cli): void {
   described(
     autoscale,
     "Add machines when work is queued, and remove them when they are idle.\n" +
-      "Both scripts get SKEIN_WORKER (gpu-3) and SKEIN_POOL, and --add gets SKEIN_JOIN.\n" +
-      "The new machine runs `skein join --pool gpu` with SKEIN_JOIN set. Each script\n" +
-      "must be idempotent. The pool owns its names: at startup, --remove runs for\n" +
-      "every name up to the maximum that has no worker.",
+      "Both scripts get SKEIN_WORKER (gpu-ckqyr7-3) and SKEIN_POOL, and --add gets\n" +
+      "SKEIN_JOIN. The new machine runs `skein join --pool gpu` with SKEIN_JOIN set.\n" +
+      "Each script must be idempotent, and --remove must succeed if the machine does\n" +
+      "not exist.",
     [
       "skein autoscale gpu --workers 0..20 --cpus 8 --amount gpu=1 \\\n    --add ./add.sh --remove ./remove.sh",
     ],
   )
-    .argument("<pool>", "pool name; its machines are named POOL-1, POOL-2 and so on", poolName)
+    .argument("<pool>", "pool name; its machines are named POOL-CLUSTER-NUMBER", poolName)
     .requiredOption("--workers <min..max>", "minimum and maximum number of machines", machineRange)
     .requiredOption("--add <command>", "shell command that creates a machine", script)
     .requiredOption(

@@ -1,11 +1,11 @@
-// Finds the workers of a pool in the state. A worker belongs to the pool by its name, such as gpu-3.
+// Finds the workers of a pool in the state. A worker belongs to the pool by its name, such as gpu-ckqyr7-3.
 
 import { fitCount } from "../../../core/accounting.ts";
 import { isAway, isDraining } from "../../../core/workers/worker.ts";
 import { isSuitable } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import { limits } from "../../../protocol/limits.ts";
 import type { MemberState } from "../../../protocol/services/pool-routes.ts";
+import { isInherited, machineNumber, type Naming } from "../../../autoscaler/machine-names.ts";
 import type { Member } from "../../../autoscaler/machines.ts";
 import { shareOf } from "./pool-demand.ts";
 
@@ -27,19 +27,20 @@ export const drainReason = "its pool no longer needs it";
 
 export function membersOf(
   state: State,
-  pool: string,
+  naming: Naming,
   time: number,
   rules: MemberRules,
 ): PoolMember[] {
   const members: PoolMember[] = [];
-  const prefix = `${pool}-`;
+  let invited: ReadonlySet<string> | undefined;
   for (const worker of state.workers.values()) {
     const { id } = worker.info;
     if (worker.hosted) continue;
-    if (!id.startsWith(prefix) || !/^[1-9]\d*$/.test(id.slice(prefix.length))) continue;
-    const machine = Number(id.slice(prefix.length));
-    if (machine > limits.poolMachinesMax) continue;
-    const isForeign = worker.info.pool !== pool;
+    const machine = machineNumber(naming, id);
+    if (machine === undefined) continue;
+    const isForeign = worker.info.pool !== naming.pool;
+    if (isInherited(machine) && (isForeign || !(invited ??= invitedByName(state)).has(id)))
+      continue;
     const isScaledIn = worker.drainExit && worker.drainReason === drainReason;
     const isOverdue = time - worker.lostTime >= rules.lostMs && state.brakeUntil <= time;
     const isDue =
@@ -61,6 +62,17 @@ export function membersOf(
     });
   }
   return members;
+}
+
+/** The workers whose latest token comes from an invitation for their name, which is how a pool asks for a machine. */
+function invitedByName({ tokens }: State): Set<string> {
+  const ids = new Set<string>();
+  for (const { name, role, invitation, from } of tokens.values()) {
+    if (role !== "worker" || invitation) continue;
+    if (tokens.get(from ?? "")?.invitation?.named) ids.add(name);
+    else ids.delete(name);
+  }
+  return ids;
 }
 
 function stateOf(worker: Worker, hasEnded: boolean): MemberState {

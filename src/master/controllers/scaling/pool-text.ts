@@ -1,10 +1,11 @@
 // Says what a pool does for a job whose tasks wait. `why` shows these sentences for tasks and for services.
 
+import { machineName, type Naming } from "../../../autoscaler/machine-names.ts";
 import { keyRoom, queueRoom } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { listed, plural } from "../../../text/format.ts";
-import { machineName, type PoolHeartbeat } from "../../../protocol/services/pool-routes.ts";
+import type { PoolHeartbeat } from "../../../protocol/services/pool-routes.ts";
 import { fits, roomWithPool, failsToBuild } from "./pool-demand.ts";
 import { keptText, type Pool } from "./pool.ts";
 
@@ -25,7 +26,7 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
   const queue = state.queues.get(job.spec.queue);
   if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
   if (state.waiters.jobs.has(job.number) || (job.gang && !isAllowed(state, job))) return [];
-  const { name, heartbeat } = pool;
+  const { name, naming, heartbeat } = pool;
   const members = pool.members(state, time);
   const bad = (text: string) => ({ text, helps: false });
   if (!fits(state, job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
@@ -45,8 +46,8 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
       bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`),
     ];
   }
-  const news = heartbeat.trouble ? [bad(failureText(name, heartbeat.trouble))] : [];
-  const coming = pool.coming(members).map((machine) => machineName(name, machine));
+  const news = heartbeat.trouble ? [bad(failureText(naming, heartbeat.trouble))] : [];
+  const coming = pool.coming(members).map((machine) => machineName(naming, machine));
   if (coming.length > 0) {
     const what = `${plural(coming.length, "machine")} (${listed(coming)})`;
     const text = `Pool ${name} has requested ${what}, which ${coming.length === 1 ? "has" : "have"} not joined yet.`;
@@ -63,10 +64,11 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
 }
 
 function failureText(
-  pool: string,
+  naming: Naming,
   { kind, machine }: NonNullable<PoolHeartbeat["trouble"]>,
 ): string {
-  const name = machineName(pool, machine);
+  const { pool } = naming;
+  const name = machineName(naming, machine);
   return kind === "join"
     ? `Pool ${pool} requested ${name}, but it did not join, so it is being replaced.`
     : `Pool ${pool} failed to ${kind} ${name}: see the output of \`skein autoscale\`.`;

@@ -1,6 +1,7 @@
 // One pool, for as long as one `skein autoscale` command serves it under one leader. It passes the state to the scaling
 // policy, and turns the policy's decision into a response for the command and requests for the core.
 
+import { tagOf, type Naming } from "../../../autoscaler/machine-names.ts";
 import { MachinePolicy } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
 import type { Actor } from "../../../core/audit.ts";
@@ -33,6 +34,7 @@ export interface PoolPorts {
 
 export class Pool {
   readonly name: string;
+  readonly naming: Naming;
   heartbeat: PoolHeartbeat;
   /** What one machine offers. The command's claim is used until a machine has joined and reported its real resources. */
   shape: Shape;
@@ -51,6 +53,7 @@ export class Pool {
     this.#lastCopiesOn = lastCopiesOn;
     this.#isBuilding = ports.isBuilding;
     this.name = name;
+    this.naming = { pool: name, tag: heartbeat.tag };
     this.heartbeat = heartbeat;
     const total = new Map(Object.entries({ memory: Infinity, ...heartbeat.amounts }));
     this.shape = { total, labels: heartbeat.labels };
@@ -71,7 +74,7 @@ export class Pool {
       const isEarly = time - (keptAt ?? this.#since) < lostMs;
       return count === 0 && isEarly && mayHoldData(state, worker) ? undefined : count;
     };
-    return membersOf(state, this.name, time, { lostMs, lastCopiesOn });
+    return membersOf(state, this.naming, time, { lostMs, lastCopiesOn });
   }
 
   /** The machines that were asked for and have not joined. */
@@ -120,7 +123,10 @@ export class Pool {
       return isRemoved ? forgetting(state, member, actor) : [];
     });
     const worker = numbered(drain ?? undrain)?.worker.number;
-    if (worker !== undefined) {
+    const tag = tagOf(state);
+    // A command's first heartbeat lacks the tag, so its members may include workers that the pool has never asked for.
+    const isProvisional = heartbeat.state === "waiting" && heartbeat.tag !== tag;
+    if (worker !== undefined && !isProvisional) {
       // Without a deadline no task is ever killed. The worker exits when its blobs and replicas have moved.
       const how = { deadlineMs: 0, exit: true, undo: drain === undefined, reason: drainReason };
       requests.push({ kind: "drain", worker, ...how, actor });
@@ -128,7 +134,7 @@ export class Pool {
     const workers = members.map(({ machine, state: word, worker: { info } }) => {
       return { machine, state: word, incarnation: info.incarnation };
     });
-    const told = { workers, warnings: this.warnings(members) };
+    const told = { tag, workers, warnings: this.warnings(members) };
     return {
       orders: { kind: "serving", leaseMs: this.#times.poolLeaseMs, wanted, ...told },
       requests,

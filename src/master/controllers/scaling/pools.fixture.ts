@@ -23,6 +23,7 @@ const plainHeartbeat: PoolHeartbeat = {
   command: "c1",
   on: "atlas",
   state: "serving",
+  tag: "test",
   min: 0,
   max: 20,
   amounts: { cpu: 2_000 },

@@ -31,7 +31,7 @@ function pool(terms: Partial<PoolHeartbeat> = {}, isStopped = () => false) {
     },
     join(machine: number, more: Partial<WorkerInfo> = {}) {
       cluster.wait(1);
-      return cluster.host(`gpu-${machine}`, 2, { pool: "gpu", ...more });
+      return cluster.host(`gpu-test-${machine}`, 2, { pool: "gpu", ...more });
     },
     states: () => orders().workers.map(({ machine, state }) => `${machine} ${state}`),
     news: (job: Job) => pools.newsFor(cluster.state, job).map(({ text }) => text),
@@ -146,7 +146,7 @@ describe("a pool grows", () => {
     expect(pass(100)).toEqual([1, 2, 3]);
     orders({ asked: [2], adding: [3] });
     expect(news(cluster.replica(1, 4).job)).toEqual([
-      "Pool gpu has requested 2 machines (gpu-2, gpu-3), which have not joined yet.",
+      "Pool gpu has requested 2 machines (gpu-test-2, gpu-test-3), which have not joined yet.",
     ]);
   });
 
@@ -223,7 +223,7 @@ describe("no machine is added for", () => {
     join(1);
     expect(pass(200)).toEqual([1]);
     expect(news(job)).toEqual([
-      "gpu-1 joined without 1 gpu, so the pool will not scale up for work that needs it.",
+      "gpu-test-1 joined without 1 gpu, so the pool will not scale up for work that needs it.",
     ]);
   });
 });
@@ -255,7 +255,7 @@ describe("a pool shrinks", () => {
       pass(310);
       cluster.settle();
       const on = cluster.replicas().map(({ worker }) => worker?.info.id);
-      expect(on).toEqual(["gpu-1", stopFirst ? "gpu-2" : "gpu-1"]);
+      expect(on).toEqual(["gpu-test-1", stopFirst ? "gpu-test-2" : "gpu-test-1"]);
     }
   });
 
@@ -286,7 +286,7 @@ describe("a pool shrinks", () => {
     for (const worker of [holder, empty]) cluster.lose(worker);
     pass(100);
     expect(states()).toEqual(["1 away", "2 ended"]);
-    const word = /^gpu-1 is not removed, .*: skein worker remove gpu-1 --force$/;
+    const word = /^gpu-test-1 is not removed, .*: skein worker remove gpu-test-1 --force$/;
     expect(orders().warnings).toEqual([expect.stringMatching(word)]);
     expect(news(cluster.submit())).toContainEqual(expect.stringMatching(word));
     cluster.ask({ kind: "forgetWorker", worker: holder, force: true });
@@ -313,7 +313,7 @@ describe("a pool shrinks", () => {
     cluster.lose(join(1));
     pass(100);
     cluster.blobs = { ...cluster.blobs, holdsLast: () => true };
-    orders({ removed: [{ machine: 1, incarnation: "gpu-1-1" }] });
+    orders({ removed: [{ machine: 1, incarnation: "gpu-test-1-1" }] });
     expect(states()).toEqual([]);
   });
 
@@ -330,11 +330,63 @@ describe("a pool shrinks", () => {
     join(2, { pool: "default" });
     cluster.lose(join(3, { pool: "default" }));
     pass(1_000);
-    orders({ removed: [{ machine: 3, incarnation: "gpu-3-1" }] });
+    orders({ removed: [{ machine: 3, incarnation: "gpu-test-3-1" }] });
     expect(states()).toEqual(["1 closed", "2 up", "3 away"]);
     expect(orders().warnings).toContain(
-      "gpu-2 joined without --pool gpu, so it will never be removed.",
+      "gpu-test-2 joined without --pool gpu, so it will never be removed.",
     );
+  });
+});
+
+describe("a pool with a tag", () => {
+  /** Adds a worker that has joined by an invitation for its name, or by one for any name. */
+  function invited(cluster: ServiceCluster, name: string, isNamed: boolean, pool = "gpu") {
+    const [invitation, hash] = [`invitation of ${name}`, `token of ${name}`];
+    const terms = { role: "worker", invitation: true, name: isNamed ? name : undefined } as const;
+    cluster.ask({ kind: "makeToken", actor: { name: "olga" }, hash: invitation, ...terms });
+    cluster.ask({ kind: "join", invitation, hash, name, on: name, connected: false });
+    return cluster.host(name, 2, { pool });
+  }
+
+  test("gets it from feature level 12 on", () => {
+    const { cluster, orders } = pool({ tag: undefined });
+    expect(orders().tag).toBe("test");
+    cluster.state.featureLevel = 11;
+    expect(orders().tag).toBeUndefined();
+  });
+
+  test("inherits the untagged machines that it has asked for, and drains them first", () => {
+    const { cluster, pass, join, states, orders } = pool({ min: 1 });
+    const old = invited(cluster, "gpu-1", true);
+    join(1);
+    pass(310);
+    expect(states()).toEqual(["1001 closed", "1 up"]);
+    cluster.lose(old);
+    pass(100);
+    expect(states()).toEqual(["1001 ended", "1 up"]);
+    orders({ removed: [{ machine: 1_001, incarnation: "gpu-1-1" }] });
+    expect(states()).toEqual(["1 up"]);
+  });
+
+  test("leaves all other workers alone, even in the heartbeat that asks for the tag", () => {
+    const { cluster, pass, states, orders } = pool({ max: 0 });
+    const others = [
+      cluster.host("gpu-1", 2, { pool: "gpu" }),
+      invited(cluster, "gpu-2", false),
+      invited(cluster, "gpu-3", true, "default"),
+      cluster.host("gpu-ckqyr7-1", 2, { pool: "gpu" }),
+    ];
+    orders({ state: "waiting", tag: undefined });
+    pass(1_000);
+    expect(states()).toEqual([]);
+    expect(others.filter((one) => cluster.workerOf(one).state !== "active")).toEqual([]);
+  });
+
+  test("shows a command of 0.11.0 only the machines whose names it knows", () => {
+    const { cluster, join, states } = pool({ tag: undefined });
+    join(1);
+    invited(cluster, "gpu-2", true);
+    expect(states()).toEqual(["2 up"]);
   });
 });
 
@@ -382,7 +434,7 @@ test.each([
   cluster.lose(appWorker(cluster, "w1", manifestOf(["order"])));
   cluster.wait(1);
   const manifest = manifestOf([app === "shop" ? "order" : "mail"], "v1", app);
-  appWorker(cluster, "gpu-1", manifest, { pool: "gpu", amounts: { cpu: 2_000 } });
+  appWorker(cluster, "gpu-test-1", manifest, { pool: "gpu", amounts: { cpu: 2_000 } });
   enqueue(cluster, "order", {}, { tasks: 1_000 });
   expect(Math.max(...pass(120)) > 1).toBe(grows);
 });

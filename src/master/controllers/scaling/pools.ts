@@ -123,7 +123,8 @@ export class Pools {
         answer: { ok: true, answer: { kind: "waiting", on: before?.heartbeat.on ?? null } },
       };
     }
-    const isSame = before?.heartbeat.command === heartbeat.command;
+    const isSame =
+      before?.heartbeat.command === heartbeat.command && before.naming.tag === heartbeat.tag;
     known.pool = isSame ? before : new Pool(name, heartbeat, time, this.#ports);
     const { orders, requests } = known.pool.hear(heartbeat, context);
     return { answer: { ok: true, answer: orders }, requests };
