@@ -14,7 +14,7 @@ async function usePass() {
   await using skein = await connect();
   return {
     curl: JSON.parse(await run("sh", "-c", curl)) as unknown,
-    job: await run(process.execPath, ...cli, "run", "--", "echo", "submitted"),
+    job: await run(process.execPath, ...cli, "run", "-n", "--", "echo", "submitted"),
     call: await skein.call("where", null),
   };
 }
