@@ -176,12 +176,20 @@ test.each([
   expect(warn.mock.calls[0]?.[0]).toMatch(/input\.extra .*the recorded value/);
 });
 
-test("a deploy that changes a field's type gives the new code its type, and says so", async () => {
+test("a deploy that gives a field the same value in another type needs no declaration", async () => {
   const { next, inputs, problem } = await begun(priced(same));
-  const schema = priced((extra) => new Date(extra));
-  await next(schema);
+  expect(await next(priced((extra) => new Date(extra)))).toMatch(/^succeeded/);
   expect(inputs[1]).toMatchObject({ extra: new Date(1) });
-  expect(problem.mock.calls[0]?.[1]).toMatch(/input\.extra .*the new value/);
+  expect(problem).not.toHaveBeenCalled();
+});
+
+test("a deploy that changes a field's type and its value parks the job and its undo", async () => {
+  const { next, inputs } = await begun(priced(same));
+  const schema = priced((extra) => BigInt(cents(extra)));
+  const refusal = /replay_diverged.*input\.extra|input\.extra.*replay_diverged/;
+  expect(await next(schema)).toMatch(refusal);
+  expect(await next(schema, asUndo)).toMatch(refusal);
+  expect(inputs).toHaveLength(1);
 });
 
 test("a part that cannot be restored parks the job and its undo before they are called", async () => {

@@ -148,7 +148,8 @@ function hasPublicFields(instance: unknown): boolean {
   return typeOf(instance) === "Object" && Object.keys(Object(instance)).length > 0;
 }
 
-function isConversion(before: unknown, value: unknown): boolean {
+/** Whether the value is only another form of the text or the number before it. */
+export function isConversion(before: unknown, value: unknown): boolean {
   if (value === undefined) return true;
   if (typeof before !== "string" && typeof before !== "number") return false;
   if (kindOf(value) === "date") return Number(value) === new Date(before).getTime();

@@ -3,15 +3,14 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { orElse } from "../../../lib/untrusted.ts";
-import { HashedPart, InstanceFields, leafOf, type Change, type Path } from "./input-changes.ts";
+import { HashedPart, InstanceFields, isConversion, leafOf } from "./input-changes.ts";
+import type { Change, Path } from "./input-changes.ts";
 import { allPartsOf, isList, itemsOf, kindOf, listOf, ownField } from "./input-parts.ts";
 import type { PartHashes } from "./part-hashes.ts";
 
 export class InputOverlay {
   /** The parts that differ from the record, and could not be restored. */
   readonly differing: Path[] = [];
-  /** The parts that the schema had left unchanged, and that a deploy converts to another type. */
-  readonly retyped: Path[] = [];
   /** The parts that were restored although the input had a value there, which the schema now converts differently. */
   readonly overruled: Path[] = [];
   /** A deploy has added a field or changed a type. */
@@ -38,9 +37,9 @@ export class InputOverlay {
     // New code cannot be expected to handle a value of another type than its schema declares.
     if (this.#isDeployed && kind !== was && fresh !== undefined) {
       this.hasNewParts = true;
-      if (recorded !== undefined)
-        (isDeepStrictEqual(recorded, given) ? this.retyped : this.differing).push(path);
-      return fresh;
+      // The steps so far have used the recorded value, so the new one must be equivalent.
+      const isEquivalent = recorded === given && isConversion(recorded, fresh);
+      return recorded === undefined || isEquivalent ? fresh : this.#differs(path, fresh);
     }
     if (needsSchema(recorded)) return this.#differs(path, fresh);
     if ((given ?? "") !== "") this.overruled.push(path);
@@ -64,13 +63,10 @@ export class InputOverlay {
   #applyItems(given: unknown, recorded: unknown, fresh: unknown, path: Path): unknown {
     const [before, old, now] = [itemsOf(given), itemsOf(recorded), itemsOf(fresh)];
     const [differing, overruled] = [this.differing.length, this.overruled.length];
-    const retyped = this.retyped.length;
     const items = old.map((item, i) => this.apply(before[i], item, now[i], [...path, `${i}`]));
     if (old.length !== now.length) this.overruled.push(path);
     // The items may have moved, and one item's recorded fields must not be joined with another's hashed ones.
-    const hasFreshParts = this.differing.length > differing || this.retyped.length > retyped;
-    if (hasFreshParts && this.overruled.length > overruled) {
-      this.retyped.length = retyped;
+    if (this.differing.length > differing && this.overruled.length > overruled) {
       this.differing.length = differing;
       this.overruled.length = overruled;
       return this.#differs(path, fresh);

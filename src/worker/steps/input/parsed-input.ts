@@ -93,20 +93,19 @@ export class ParsedInput {
     const value = record.isComplete
       ? overlay.apply(source.given(), record.rebuild(source.given())?.value, fresh)
       : record.changes.reduce((root, change) => withLeaf(root, change), fresh);
-    const { differing, retyped, overruled, hasNewParts } = overlay;
+    const { differing, overruled, hasNewParts } = overlay;
     if (record.hash !== undefined && !hashes.matches(value, record.hash)) differing.push([]);
-    const restored = this.#withDifferences(value, differing, retyped);
+    const restored = this.#withDifferences(value, differing);
     if ("refusal" in restored) return restored;
     if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
     if (hasNewParts || !record.version) this.#prepared = prepareRecord(() => source.given(), value);
     return restored;
   }
 
-  #withDifferences(value: unknown, differing: Path[], retyped: Path[] = []): Restored {
+  #withDifferences(value: unknown, differing: Path[]): Restored {
     const undeclared = fieldsAt(differing).filter((one) => !isListed(this.#source.mayChange, one));
     if (undeclared.length > 0) return { refusal: changedParse(undeclared) };
-    const changed = [...differing, ...retyped];
-    if (changed.length > 0) this.#source.warn(differingWarning(changed));
+    if (differing.length > 0) this.#source.warn(differingWarning(differing));
     return { value };
   }
 
