@@ -3,8 +3,8 @@
 import { claimingOutsideSteps, outsideSteps } from "../protocol/model/steps.ts";
 
 /**
- * Sends `claimOnly` and the parts of `stepWith` as separate parameters, which a master of 0.11.0 ignores. With an unknown step name, it would match
- * no child.
+ * Sends `claimOnly` and the parts of `stepWith` as separate parameters, which a master of 0.11.0 ignores. With an
+ * unknown step name, it would match no child.
  */
 export function stepQuery(given: string | undefined) {
   const [step, parameter, value] = given?.split("\n") ?? [];

@@ -6,7 +6,6 @@
 // attempt does not abort the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's
 // bundle.
 
-import type { StreamEnd } from "../../values/stream-items.ts";
 import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
 import { noteNoRoom, noteOutage, pause, type OutageTolerance } from "../wait.ts";
@@ -17,6 +16,7 @@ import {
   type WaitById,
 } from "./connection-channel.ts";
 import type { Connection } from "./named-job.ts";
+import { resumedStream } from "./resumed-stream.ts";
 import type { Limit } from "./tries.ts";
 import { connectionOfWaiter, reportWaitById, type WaiterName } from "./waiter-connection.ts";
 
@@ -82,26 +82,15 @@ function connectionDuring(attempt: CallingAttempt, connection: Connection): Conn
         if (options.signal?.aborted) throw error;
         return undefined;
       }),
-    async *stream(job, options) {
-      // The errors of the caller's `onEnd` must not be retried.
-      let hasEnded = false;
-      const onEnd = (end: StreamEnd) => {
-        hasEnded = true;
-        return options.onEnd?.(end);
-      };
-      for (let { after } = options; ;) {
-        try {
-          for await (const item of connection.stream(job, { ...options, after, onEnd })) {
-            after = item.cursor;
-            yield item;
-          }
-          return;
-        } catch (error) {
-          if (hasEnded || !waitsOut(attempt, error)) throw error;
-          await backOff(attempt, error, options.signal);
-        }
-      }
-    },
+    stream: (job, options) =>
+      resumedStream(
+        options,
+        (from) => connection.stream(job, { ...options, ...from }),
+        (error) => {
+          if (!waitsOut(attempt, error)) throw error;
+          return backOff(attempt, error, options.signal);
+        },
+      ),
   };
 }
 
