@@ -277,6 +277,7 @@ export class CallLoop {
     const { next } = action;
     // The attempt cannot end before its history is accounted for.
     if (next && this.replay.isPending) return this.#settle(next);
+    if (!next) this.#recordRequestsIfWaiting();
     if (this.#pending.beginTurn() || this.#closeIfIdle()) return;
     if (next) return this.#settle(next);
     if (calls.waiting.size === 0) return;
@@ -292,6 +293,15 @@ export class CallLoop {
     // An earlier release has left no note that would let such a request pass.
     const hasNotes = this.replay.isPending && !this.replay.history?.predatesEffects;
     this.requests.advance(hasNotes ? this.recorder.delivered + 1 : undefined);
+  }
+
+  /** The attempt may halt before its next call. A wait that ends afterward must not win a race that a request has won. */
+  #recordRequestsIfWaiting(): void {
+    const { status, calls, recorder, turns } = this;
+    const mayHalt = status.end ? this.#pending.isWaiting : calls.waiting.size > 0;
+    if (!mayHalt || !this.#hasCalls || !recorder.hasUnsentRequests) return;
+    // A new call sends the notes itself, once the log is read. Earlier, they would count as those of another attempt.
+    if (calls.inState("new").length === 0) void turns.during(async () => recorder.recordRequests());
   }
 
   #perform(action: Exclude<ReplayAction, { kind: "continue" }>): void {

@@ -73,9 +73,13 @@ export class StepRecorder {
     this.#notes.push(this.#note("request", name));
   }
 
+  get hasUnsentRequests(): boolean {
+    return this.#notes.some(({ value }) => value === "request");
+  }
+
   /** A call's work may depend on which request has won a race, so it must not begin before the returned promise resolves. */
   recordRequests(): Promise<unknown> | undefined {
-    if (this.#notes.some(({ value }) => value === "request"))
+    if (this.hasUnsentRequests)
       this.#storingRequests = Promise.all(this.#notes.splice(0).map((one) => this.#o.log.add(one)));
     return this.#storingRequests;
   }

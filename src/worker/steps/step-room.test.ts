@@ -1,5 +1,6 @@
 // What a task does at its limits on steps, which are lowered here.
 
+import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { indexOfParts } from "../../values/list-parts.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -101,6 +102,25 @@ test("too many concurrent requests park the job before a step depends on their o
   expect([await attempt(flow), effects]).toEqual(["parked: too_large", []]);
   records.push(moreRoomNote);
   expect([await attempt(flow), effects]).toEqual([1, ["next"]]);
+});
+
+test("the order of requests is not recorded before the log has been read", async () => {
+  const exchange: StepPort["exchange"] = async (request) => {
+    // Turns pass meanwhile.
+    for (let turns = request.add ? 0 : 10; turns > 0; turns--) await setImmediate();
+    return port.exchange(request);
+  };
+  const flow: Flow = async (run, bursts) => {
+    const submit = (name: string) =>
+      bursts.track(
+        async () => run.declare(name, true),
+        name,
+        (request, ranked) => run.inOrder(request, ranked, name),
+      );
+    await Promise.all(["child:mail:1", "child:mail:2"].map(submit));
+    return pay(run, "next");
+  };
+  expect(await attempt(flow, { port: { ...port, exchange } })).toBe(1);
 });
 
 describe("the number of steps", () => {
