@@ -37,6 +37,7 @@ export class MemoryProducers {
     const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
     this.port = {
       exchange: (request) => receipts.exchange(request),
+      pass: () => void receipts.keepReads(),
       store: records.store.bind(records),
       load: records.load.bind(records),
       submit: records.submit.bind(records),

@@ -193,6 +193,22 @@ describe("a replay has the same winner in a race", () => {
     expect(winners).toEqual(["fast", "fast"]);
   });
 
+  test("of a child and a wait, although the attempt is suspended before its next call", async () => {
+    const raced = Promise.withResolvers<string>();
+    const ending = resultOf(async ({ skein, waitFor, step, id }) => {
+      open("child");
+      const event = waitFor("late", { timeout: "1h" }).then(() => "event");
+      const winner = await Promise.race([skein.run(gated, "child"), event]);
+      raced.resolve(id ?? "");
+      await event;
+      return step("next", () => winner);
+    });
+    const job = cluster.worker.jobs.job("parent", await raced.promise);
+    await expect.poll(async () => (await job.view()).suspended).toBeDefined();
+    await job.send("late", true);
+    expect([await ending, runs]).toEqual(["child", 2]);
+  });
+
   test("and an unrecorded call may await a child", async () => {
     const found = await inBothRuns((ctx) => {
       open("child");
@@ -200,6 +216,81 @@ describe("a replay has the same winner in a race", () => {
       return ctx.unrecorded(() => child);
     });
     expect(found).toEqual(["child", "child"]);
+  });
+});
+
+describe("the result of a job whose id is reused", () => {
+  const jobOf = (id: string) => cluster.worker.jobs.job("ownId", id);
+  const start = (id: string, more = {}) =>
+    cluster.worker.jobs.enqueue("ownId", 0, { id, reuseId: true, ...more });
+  const finish = (id: string) => start(id).then(() => jobOf(id).result());
+  const codeOf = (error: unknown): unknown => Object(error).code;
+
+  /** Returns what the program has found before a step that does `change`, and in a replay. */
+  async function around(find: Program, change: () => unknown, before?: () => Promise<unknown>) {
+    const found: unknown[] = [];
+    await resultOf(async (ctx, run) => {
+      found.push(await find(ctx, run));
+      await ctx.step("change", async () => void (await change()));
+      if (run === 1) fail();
+    }, before);
+    return found;
+  }
+
+  test.each([
+    ["has ended", "ended", finish],
+    ["is still waiting", "waiting", (id: string) => start(id, { delay: "1h" })],
+  ])("is the same in a replay, although the newer job %s", async (_, id, reuse) => {
+    const first = await finish(id);
+    const read = () => jobOf(id).result({ timeout: "5s" }).catch(codeOf);
+    expect(await around(read, () => reuse(id))).toEqual([first, first]);
+  });
+
+  test("stays missing in a replay, and a wait for it stays expired", async () => {
+    await start("late", { delay: "1h" });
+    const read = (id: string) => jobOf(id).result({ timeout: 1 }).catch(codeOf);
+    const found = await around(
+      async () => [await read("missing"), await read("late")],
+      () => Promise.all([finish("missing"), jobOf("late").cancel()]),
+    );
+    expect(found).toEqual(Array(2).fill(["not_found", "wait_expired"]));
+  });
+
+  test("is the newer one inside ctx.unrecorded", async () => {
+    await finish("fresh");
+    const read: Program = (ctx) => ctx.unrecorded(() => jobOf("fresh").result());
+    const [first, replayed] = await around(read, () => finish("fresh"));
+    expect(replayed).not.toBe(first);
+  });
+
+  test("is read again if its error has failed the attempt beside a running step", async () => {
+    await start("cancelled", { delay: "1h" });
+    await jobOf("cancelled").cancel();
+    const result = await resultOf(async (ctx) => {
+      const reuse = async () => pass("read").then(() => finish("cancelled"));
+      const step = ctx.step("reuse", reuse);
+      const reading = jobOf("cancelled").result();
+      const [read] = await Promise.allSettled([reading.finally(() => open("read")), step]);
+      return read.status === "fulfilled" ? read.value === (await step) : fail();
+    });
+    expect([result, runs]).toEqual([true, 2]);
+  });
+
+  test("parks the job if the earlier one is gone", async () => {
+    await finish("gone");
+    const refusal = Promise.withResolvers<unknown>();
+    runs = 0;
+    program = async (ctx, run) => {
+      await jobOf("gone").result().catch(codeOf);
+      const replace = async () => [await jobOf("gone").delete(), await finish("gone")];
+      await ctx
+        .step("replace", replace)
+        .then(() => run > 1 && refusal.resolve("it ran"), refusal.resolve);
+      fail();
+    };
+    const { id } = await cluster.worker.jobs.enqueue("parent", null);
+    expect(await refusal.promise).toMatchObject({ code: "replay_diverged" });
+    await cluster.worker.jobs.job("parent", id).cancel();
   });
 });
 

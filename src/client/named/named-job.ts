@@ -4,6 +4,7 @@
 import { checkMethods } from "../../options/checker/check-call.ts";
 import { parseDuration } from "../../protocol/units/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
+import { sameJob, type SameJob } from "../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultRecord } from "../../protocol/wait-records.ts";
 import type { JobView } from "../../protocol/views.ts";
@@ -168,21 +169,28 @@ async function resultOf(
   connection: Connection,
   job: NamedWait,
   path: string,
-  options: NamedResultOptions,
+  options: NamedResultOptions & { readonly [sameJob]?: SameJob },
 ): Promise<unknown> {
-  const { timeout } = options;
+  const { timeout, [sameJob]: same } = options;
+  const earlier = same?.jobId;
   const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
   const end = performance.now() + timeoutMs;
   const limit = connection.limitOf(options);
   const poll = () => {
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
-    const query = `${strong}&plain=true&encoded=true&wait=${waitMs}`;
+    const query = `${strong}${earlier ? `&job=${earlier}` : ""}&plain=true&encoded=true&wait=${waitMs}`;
     const request = { method: "GET", path: `${path}/result${query}`, waitMs };
     return resend<NamedResult>(connection.send, request, limit, job);
   };
   for (;;) {
-    const known = await fromStream(connection, job, end - performance.now(), limit);
+    const known = earlier
+      ? undefined
+      : await fromStream(connection, job, end - performance.now(), limit);
     const { jobId, state, result = null, encoded, error, parked } = known ?? (await poll());
+    // A master of 0.11.0 ignores the parameter `job`.
+    if (earlier && jobId !== earlier)
+      throw new SkeinError("not_found", `Job ${earlier} no longer has its id.`);
+    if (state === "succeeded" || state === "failed" || state === "cancelled") same?.onEnd(jobId);
     if (parked && isOutside(connection)) throw parkedError(parked);
     if (state === "succeeded") return encoded === undefined ? result : decodeResult(encoded);
     if (state === "failed" || state === "cancelled") throw jobFailed(jobId, state, error);

@@ -50,5 +50,16 @@ export const sendNamed: unique symbol = Symbol.for("skein.sendNamed");
 /** The option with which a slot passes the `seed` of a job that a task enqueues. It is not public. */
 export const jobSeed: unique symbol = Symbol.for("skein.jobSeed");
 
+/** The option with which a slot passes a `SameJob` to `result`. It is not public. */
+export const sameJob: unique symbol = Symbol.for("skein.sameJob");
+
+/** Ties the replays of a `result` to one job, because another job may take over the caller's id. */
+export interface SameJob {
+  /** The job whose result an earlier attempt has got. */
+  readonly jobId: string | undefined;
+  /** Called with the job whose result or error the call settles with. */
+  readonly onEnd: (jobId: string) => void;
+}
+
 /** The option with which a slot passes the `SenderFields` of such a job. It is not public. */
 export const jobSender: unique symbol = Symbol.for("skein.jobSender");

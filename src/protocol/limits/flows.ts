@@ -110,8 +110,8 @@ export const flowLimits = {
    */
   stepInlineBytesMax: 3 * mib,
   /**
-   * Maximum size of a task's record of the jobs that it has enqueued, which is enough for about 15,000 jobs. It counts
-   * toward `stepBytesMax`.
+   * Maximum size of a task's record of the jobs that it has enqueued, which is enough for about 15,000 jobs. A `result()`
+   * between steps counts as another job, and the record counts toward `stepBytesMax`.
    * @reached Further jobs are not recorded. A retry of the task finds such a job only while it is retained, and
    * otherwise enqueues it again.
    * @user

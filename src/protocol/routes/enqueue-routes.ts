@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { callerPath, jobRef, labels, name, reason, taggedField } from "../fields.ts";
+import { jobIdPattern } from "../ids.ts";
 import { jobSpecSchema, keySourceSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
@@ -219,7 +220,12 @@ export const enqueueRoutes = {
     may: mayRead,
     summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
-    query: resultQuery.extend(waiterQuery.shape),
+    query: resultQuery.extend({
+      ...waiterQuery.shape,
+      job: z.string().regex(jobIdPattern).optional().meta({
+        description: "Reads this job, even if another one has taken over its caller-assigned id.",
+      }),
+    }),
     answer: resultSchema.extend({
       watched: z.literal(true).optional().meta({
         description:

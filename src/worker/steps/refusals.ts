@@ -178,6 +178,12 @@ export function changedParse(fields: readonly string[]): SkeinError {
   return refusal("replay_diverged", message, hint);
 }
 
+export function lostResult(task: string, job: string): SkeinError {
+  const message = `The workflow has read the result of job ${job} of ${quoted(task)} between its steps, and a replay can no longer read that job.`;
+  const hint = `Move that read into a step, as in await ctx.step("load", () => job.result()), and give this job the value with changes: { skipped: { load: VALUE } }.`;
+  return refusal("replay_diverged", message, hint);
+}
+
 export function formerName(name: string): SkeinError {
   const message = `The task calls ${quoted(name)}, which its changes declare as renamed. In this job, that name still belongs to the renamed call.`;
   return refusal("replay_diverged", message, "Give this call another name.");

@@ -138,9 +138,10 @@ export class StepRun {
     return refusal;
   }
 
-  /** Parks the job before its function is called. Throw the result. */
-  refuseStart(refusal: SkeinError): SkeinError {
+  /** Parks the job. Throw the result. */
+  refuse(refusal: SkeinError): SkeinError {
     this.#loop.status.refuse(refusal);
+    this.#loop.status.excuseRejections(refusal);
     return refusal;
   }
 

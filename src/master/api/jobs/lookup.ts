@@ -43,7 +43,7 @@ async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
   throw ambiguousJob(ref, [...all.keys()]);
 }
 
-function noSuchJob(ref: string): SkeinError {
+export function noSuchJob(ref: string): SkeinError {
   return new SkeinError("not_found", `There is no job ${ref}.`);
 }
 

@@ -14,9 +14,9 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { CallerDetail, CallerJob } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { isNotFound, lackingPart } from "../jobs/lookup.ts";
+import { findJob, isNotFound, lackingPart, noSuchJob, readJob } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
-import { specOfRow } from "../jobs/view.ts";
+import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { checkNameScope, isInScope } from "../jobs/app-scope.ts";
 
@@ -67,6 +67,20 @@ export async function findByCaller(
   const partial = lackingPart(context.master.archive);
   if (partial === undefined) throw new SkeinError("not_found", text, { hint });
   throw new SkeinError("not_found", text, { hint: `${hint} Or: ${partial}`, partial });
+}
+
+/** Returns the number of a job that has or once had the caller's id. @throws SkeinError `not_found` */
+export async function findHolder(
+  context: ApiContext,
+  { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
+  jobId: string,
+): Promise<number> {
+  const number = await findJob(context, jobId);
+  const { task, callerId } = await readJob(context, number, jobView, viewOfRow);
+  const isHolder = task === params.task && callerId === params.id;
+  if (isHolder && (!bearer.scope || (await isInScope(context, bearer.scope, number))))
+    return number;
+  throw noSuchJob(jobId);
 }
 
 /** Like `findAll`, but to an app the jobs of other apps are missing. */

@@ -27,11 +27,12 @@ import { confirmLead, leadProof } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call, type LinkedCall } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { EndStream } from "../jobs/end-stream.ts";
+import { viewJob } from "../jobs/get.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf, unusableOf } from "../jobs/outcome-json.ts";
 import { waiterOf } from "../jobs/waiter.ts";
 import { handleNamedJob } from "./by-id.ts";
-import { findVisible, type FoundJob } from "./find.ts";
+import { findHolder, findVisible, type FoundJob } from "./find.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { checkTaskScope } from "../jobs/app-scope.ts";
 import { parkedNotice } from "../jobs/parked-notice.ts";
@@ -44,8 +45,11 @@ export async function handleNamedResult(
   context: ApiContext,
   call: Call<"namedResult">,
 ): Promise<JsonText> {
-  const isWatched = watchWait(context, call);
-  const job = await handleNamedJob(context, { ...call });
+  const { job: jobId } = call.query;
+  const isWatched = jobId === undefined && watchWait(context, call);
+  const job = await (jobId === undefined
+    ? handleNamedJob(context, { ...call })
+    : viewJob(context, call, await findHolder(context, call, jobId)));
   if (isWatched && !isEndState(job.state))
     return new JsonText(JSON.stringify({ jobId: job.id, state: job.state, watched: true }));
   const read = (stored: StoredPayload) => readStored(context, job.id, stored);

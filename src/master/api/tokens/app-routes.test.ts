@@ -107,6 +107,24 @@ test.each(rows)("%s admits %s", async (name, who) => {
   }
 });
 
+test("the result of an earlier job is found only under that job's task and id, and in its app", async () => {
+  const { world, token } = shop;
+  const own = await enqueue(world, { task: "order", id: "earlier", delay: "1h" });
+  const read = async (task: string, id: string, job = "") => {
+    const { json: answer } = await world.get(
+      `/v1/tasks/${task}/jobs/${id}/result?job=${job}`,
+      token,
+    );
+    return answer["jobId"] ?? answer["code"];
+  };
+  expect(await read("order", "earlier", own)).toBe(own);
+  expect(await read("order", "other", own)).toBe("not_found");
+  for (const { job = "" } of foreign) {
+    expect(await read("order", job, job)).toBe("not_found");
+    expect(await read("pay", "7", job)).toBe("not_found");
+  }
+});
+
 /** What the handler says about the job in the path, which waits for its time, or about the task token's own job. */
 const unfit: Partial<Record<RouteName, string>> = {
   retryJob: "conflict",

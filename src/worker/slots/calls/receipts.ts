@@ -3,6 +3,7 @@
 //
 // - Receipts are piggybacked on step requests. A separate request is sent only by an attempt that fails or halts.
 // - The leader itself records the receipt of a detached submit.
+// - The receipt of a `result` between steps names the job that it has read (Q10).
 // - A step that has finished is not repeated, so its receipts are never recorded.
 // - If a receipt is lost in a crash or exceeds the limit, only the job's id protects against a duplicate.
 
@@ -20,12 +21,16 @@ import type { StepAnswer, StepPort, StepRequest } from "../../steps/step-port.ts
 const flushMs = 2_000;
 /** The placeholder step name for receipts that count only once the function has continued past them. */
 const provisional = "..";
+/** No more receipts with a job's id could be recorded. */
+const readsMax = limits.enqueueReceiptBytesMax / (2 * keyChars);
 
 export class Receipts {
   readonly #send: StepPort["exchange"];
   readonly #answers = new Map<string, string>();
   /** The lines that have not been sent, by their step. */
   readonly #unsent = new Map<string, string[]>();
+  /** The receipts of the reads that no call has followed yet. */
+  #reads: [key: string, answer: string][] = [];
   /** The size of all recorded and unsent lines. */
   #bytes = 0;
   #reading: Promise<StepAnswer> | undefined;
@@ -71,6 +76,21 @@ export class Receipts {
     this.add(provisional, key, answer);
   }
 
+  /**
+   * This receipt counts only once a call has followed. If the read's error fails the attempt instead, the next one must read
+   * again, even if a step beside it has been recorded meanwhile.
+   */
+  addRead(key: string, answer: string): void {
+    if (this.#reads.length < readsMax) this.#reads.push([key, answer]);
+  }
+
+  /** Call this when the function makes a call, which may depend on what it has read. */
+  keepReads(): void {
+    if (this.#reads.length === 0) return;
+    for (const read of this.#reads) this.addProvisional(...read);
+    this.#reads = [];
+  }
+
   /** For a receipt that the leader has recorded. */
   remember(key: string, answer: string): void {
     this.#answers.set(key.slice(0, keyChars), answer);
@@ -92,6 +112,7 @@ export class Receipts {
   /** Returns undefined if there is nothing to record. Never rejects. */
   flush(end: "failure" | "halt"): Promise<void> | undefined {
     if (end === "failure") this.#unsent.delete(provisional);
+    else this.keepReads();
     if (this.#unsent.size === 0) return undefined;
     const lines = [...this.#unsent.keys()].flatMap((step) => this.#take(step));
     const flushing = this.#writeAlone(lines);

@@ -20,10 +20,12 @@ import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts"
 import { limits } from "../../../protocol/limits.ts";
 import type { KeySource } from "../../../protocol/model.ts";
 import { outsideSteps, receiptKeyChars, receiptsName } from "../../../protocol/model/steps.ts";
+import { currentScope } from "../../steps/call-scope.ts";
 import { effectName } from "../../steps/effect-names.ts";
 import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
 import { Removals } from "./removals.ts";
+import { replayedResult } from "./replayed-result.ts";
 import { sentBy } from "./sender.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
 import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls, SenderFields } from "./slot-sdk.ts";
@@ -41,6 +43,8 @@ export interface ProducingAttempt extends EffectPorts {
   readonly sender?: SenderFields | undefined;
   /** Returns the same object for all code that one try of a step has started. */
   readonly step: () => { readonly name: string } | undefined;
+  /** Parks the job. */
+  readonly refuse?: (refusal: SkeinError) => void;
   /** Keeps the attempt from succeeding or halting until the change is made. */
   readonly delayEnd: <T>(change: Promise<T>) => Promise<T>;
 }
@@ -185,6 +189,7 @@ export class TaskProducer {
     const jobs = Array.from(checkList(list), capture);
     if (this.#attempt.isBatch && jobs.some(({ id }) => id === undefined)) throw unnamedInBatch();
     const scope = this.#scope();
+    if (scope.step === outsideSteps) this.#attempt.receipts.keepReads();
     const ofScope = this.#keysOf(scope);
     const digests = jobs.map((job, i) => {
       const what = `The input of ${job.task}${jobs.length > 1 ? ` (job ${i})` : ""}`;
@@ -347,7 +352,7 @@ export class TaskProducer {
       task,
       id,
       view: (...given) => trackCall(track, () => job.view(...given), "view"),
-      result: (...given) => trackCall(track, () => job.result(...given), "result"),
+      result: (...given) => trackCall(track, () => this.#result(job, ...given), "result"),
       stream: (...given) => trackDeeply(track, () => job.stream(...given), "stream"),
       cancel: (...given) => change("cancel", () => this.#removals.ofJob(job.cancel(...given))),
       delete: (...given) => change("delete", () => this.#removals.ofJob(job.delete(...given))),
@@ -363,9 +368,19 @@ export class TaskProducer {
     };
   }
 
+  #result(job: JobCalls, ...given: Parameters<JobCalls["result"]>): Promise<unknown> {
+    const scope = this.#scope();
+    // The function of `ctx.unrecorded` is meant to read again.
+    if (scope.step !== outsideSteps || currentScope()) return job.result(...given);
+    const keys = this.#keysOf(scope);
+    const key = keys.next(keys.digestOf(`result ${JSON.stringify([job.task, job.id])}`));
+    return replayedResult(this.#attempt, key, job, ...given);
+  }
+
   #change<T>(identity: readonly unknown[], act: () => Promise<T>): Promise<T> {
     const scope = this.#scope();
     if (scope.step !== outsideSteps) return act();
+    this.#attempt.receipts.keepReads();
     const keys = this.#keysOf(scope);
     const key = keys.next(keys.digestOf(`change ${JSON.stringify(identity)}`));
     const { track, delayEnd } = this.#attempt;

@@ -93,6 +93,7 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
     track,
     failed,
     declare: (...effect) => (isOver() ? undefined : declare(...effect)),
+    refuse: (refusal) => void stepsOf(attempt)?.refuse(refusal),
     delayEnd: (change) => (isOver() ? change : skein.track(change)),
   }));
 }
