@@ -134,6 +134,18 @@ test("a resume may add --exclude, but removing it runs the inputs again", async 
   expect(await resume("--input 2..2")).toContain("Skipped 0 of 1 input");
 });
 
+test("a resume that adds --exclude reruns the inputs whose outputs have that name, and never saves it", async () => {
+  const line =
+    "map --resume --input 1..2 --bash 'mkdir d{}; echo scratch | tee d{}/notes > {}.txt'";
+  await skein(line);
+  await writeFile("1.txt", "mine");
+  const { stderr } = await skein(`${line} --exclude 1.txt --out .`);
+  expect(await readFile("1.txt", "utf8"), stderr).toBe("mine");
+  expect(stderr).toContain("Skipped 1 of 2 inputs");
+  await skein(`${line} --exclude d2 --out out`);
+  expect(["out/2.txt", "out/d2"].map(existsSync)).toEqual([true, false]);
+});
+
 test("another user's job with the same command is not resumed", async () => {
   await map("--input 1..2");
   const { stdout } = await skein("token create ana --role submitter");

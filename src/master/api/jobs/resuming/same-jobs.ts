@@ -37,9 +37,18 @@ export async function* sameJobs(
   }
 }
 
+/** The names that a resume excludes, but that may be among the outputs of an earlier job of its map. */
+export function newlyExcluded({ code }: MapSpec, earlier: MapSpec): string[] {
+  if (code.kind !== "command" || hasVariable(earlier, excludeVariable)) return [];
+  return code.env[excludeVariable]?.split("/") ?? [];
+}
+
+function hasVariable({ code }: MapSpec, name: string): boolean {
+  return code.kind === "command" && name in code.env;
+}
+
 function ignoredVariables(spec: MapSpec, earlier: MapSpec): string[] {
-  const has = ({ code }: MapSpec, name: string) => code.kind === "command" && name in code.env;
-  const isAdded = (name: string) => has(spec, name) && !has(earlier, name);
+  const isAdded = (name: string) => hasVariable(spec, name) && !hasVariable(earlier, name);
   const isOnSharedDisk = spec.code.kind === "command" && spec.code.cwd !== undefined;
   return [
     // These differ in the next terminal. The CLI compares the saved variables.

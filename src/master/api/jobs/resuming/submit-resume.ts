@@ -16,7 +16,7 @@ import type { ApiContext } from "../../http/handler.ts";
 import { liveStates } from "../filter-terms.ts";
 import { checkNoneStopping, mapLock } from "./repeated-map.ts";
 import { closeResumed } from "./reuse-results.ts";
-import { hasSameContents, sameJobs } from "./same-jobs.ts";
+import { hasSameContents, newlyExcluded, sameJobs } from "./same-jobs.ts";
 
 export type AcceptedJob = Accepted<Submitted> & { readonly hasSameInputs?: boolean };
 
@@ -71,7 +71,9 @@ async function skipFor(
   for (const job of jobs) {
     const mayShare =
       !job.open && !job.incomplete && (job.reason === null || job.state === "failed");
-    if (mayShare && hasSameContents(job.spec, spec) && (await inputsHash(archive, job)) === wanted)
+    const hasSameFiles =
+      hasSameContents(job.spec, spec) && newlyExcluded(spec, job.spec).length === 0;
+    if (mayShare && hasSameFiles && (await inputsHash(archive, job)) === wanted)
       return { ...skip(job), hasSameInputs: true };
   }
   const open = jobs.find((job) => job.open);
