@@ -160,6 +160,18 @@ test("a full table keeps places for people, and forgets only what no retry can b
   expect(digest(cluster.state, memory)).toBe(digestOf(cluster.state));
 });
 
+test("a full table forgets last the invitation of a worker that still has its token", () => {
+  const cluster = after(invite("used"), join("used", "w", "w"), invite("unused"));
+  cluster.ask(make("a", "ana"));
+  const { tokens } = cluster.state;
+  const filler = { ...present(tokens.get("a"), "a token"), name: "filler" };
+  while (tokens.size < limits.tokensMax) tokens.set(`${tokens.size}`, filler);
+  cluster.time += limits.invitationMs + limits.endedTokenMs;
+  cluster.ask(make("b", "bo"));
+  expect([tokens.has("used"), tokens.has("unused")]).toEqual([true, false]);
+  expect([result(cluster, make("c", "ci")), tokens.has("used")]).toEqual(["ok tokenMade", false]);
+});
+
 test("a full table never forgets an app's revoked token that a master may have in its variables", () => {
   const cluster = after();
   cluster.ask(make("s", "shop-s", { role: "app", app: "shop" }));

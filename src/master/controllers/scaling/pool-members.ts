@@ -64,12 +64,15 @@ export function membersOf(
   return members;
 }
 
-/** The workers whose latest token comes from an invitation for their name, which is how a pool asks for a machine. */
+/**
+ * The workers whose latest token comes from an invitation for their name, which is how a pool asks for a machine. An
+ * evicted invitation counts too, because 0.11.0 evicted the oldest first, and its pools owned all of their names.
+ */
 function invitedByName({ tokens }: State): Set<string> {
   const ids = new Set<string>();
   for (const { name, role, invitation, from } of tokens.values()) {
     if (role !== "worker" || invitation) continue;
-    if (tokens.get(from ?? "")?.invitation?.named) ids.add(name);
+    if (from !== null && tokens.get(from)?.invitation?.named !== false) ids.add(name);
     else ids.delete(name);
   }
   return ids;

@@ -368,6 +368,13 @@ describe("a pool with a tag", () => {
     expect(states()).toEqual(["1 up"]);
   });
 
+  test("keeps an inherited machine whose invitation a full table of tokens has evicted", () => {
+    const { cluster, states } = pool();
+    invited(cluster, "gpu-1", true);
+    cluster.state.tokens.delete("invitation of gpu-1");
+    expect(states()).toEqual(["1001 up"]);
+  });
+
   test("leaves all other workers alone, even in the heartbeat that asks for the tag", () => {
     const { cluster, pass, states, orders } = pool({ max: 0 });
     const others = [
