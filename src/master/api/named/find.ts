@@ -14,7 +14,8 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { CallerDetail, CallerJob } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, isNotFound, lackingPart, noSuchJob, readJob } from "../jobs/lookup.ts";
+import { checkNotDeleted, findJob, isNotFound, lackingPart } from "../jobs/lookup.ts";
+import { noSuchJob, readJob } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { Bearer } from "../../access/bearer.ts";
@@ -78,9 +79,10 @@ export async function findHolder(
   const number = await findJob(context, jobId);
   const { task, callerId } = await readJob(context, number, jobView, viewOfRow);
   const isHolder = task === params.task && callerId === params.id;
-  if (isHolder && (!bearer.scope || (await isInScope(context, bearer.scope, number))))
-    return number;
-  throw noSuchJob(jobId);
+  if (!isHolder || (bearer.scope && !(await isInScope(context, bearer.scope, number))))
+    throw noSuchJob(jobId);
+  await checkNotDeleted(context, number);
+  return number;
 }
 
 /** Like `findAll`, but to an app the jobs of other apps are missing. */
