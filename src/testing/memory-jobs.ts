@@ -62,7 +62,7 @@ export class MemoryJobs {
 
   /** Responds to any request but an enqueue. */
   async respond({ method, path: url, body = "{}" }: NamedRequest): Promise<unknown> {
-    const [path = ""] = url.split("?");
+    const [path = "", query] = url.split("?");
     const [subject, name = "", , id = "", ...rest] = path
       .split("/")
       .slice(2)
@@ -73,7 +73,10 @@ export class MemoryJobs {
     if (path === producerPaths.deleteJobs) return this.#bulk("deleteJobs", fields);
     if (path === producerPaths.retryJobs) return this.#retryJobs(fields);
     if (path === producerPaths.eraseTenant) return this.#erase(fields);
-    if (subject === "tasks") return this.#ofJob(this.#existing(name, id), method, rest, fields);
+    if (subject === "tasks") {
+      const job = this.#existing(name, id, new URLSearchParams(query).get("job"));
+      return this.#ofJob(job, method, rest, fields);
+    }
     if (subject === "schedules") return this.#schedules.respond(method, name, fields);
     if (subject === "jobs" && method === "DELETE") return this.#delete(name);
     if (subject === "subscriptions") throw noCluster("list or end subscriptions");
@@ -83,8 +86,10 @@ export class MemoryJobs {
     return {};
   }
 
-  #existing(task: string, id: string): MemoryJob {
-    const job = this.find(task, id) ?? this.add(task, id);
+  /** A replay of `result` names the job that it has read. */
+  #existing(task: string, id: string, jobId: string | null): MemoryJob {
+    const earlier = this.#jobs.find((one) => one.jobId === jobId);
+    const job = earlier ?? this.find(task, id) ?? this.add(task, id);
     if (job.state !== "deleted") return job;
     throw new SkeinError("not_found", `Task ${task} has no job with the id ${JSON.stringify(id)}.`);
   }

@@ -34,7 +34,10 @@ export class MemoryProducers {
     batch?: BatchSettings,
   ) {
     const inherited = tenant === undefined ? tenant : { sender: job, senderTenant: tenant };
-    const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
+    const receipts = (this.receipts = new Receipts(
+      (request) => records.exchange(request),
+      () => this.#steps?.isEnding === true,
+    ));
     this.port = {
       exchange: (request) => receipts.exchange(request),
       pass: () => void receipts.keepReads(),
@@ -62,6 +65,7 @@ export class MemoryProducers {
       sender: batch?.mixTenants ? { sender: job, mixesTenants: true } : inherited,
       step: () => originOfCode(this.#bursts),
       ...this.#effects,
+      refuse: (refusal) => void this.#steps?.refuse(refusal),
       delayEnd: (change) => change,
     });
   }

@@ -160,6 +160,21 @@ describe("calls to other jobs", () => {
     await expect(ran(run)).rejects.toMatchObject({ hint: expect.stringContaining("children") });
   });
 
+  test("replay a result from the same job after its retry, and park the task after its deletion", async () => {
+    const after = (change: "retry" | "delete") =>
+      ran(
+        async (ctx) => {
+          const sum = await jobs.job("sum", "7").result();
+          await ctx.step("change", async () => void (await jobs.job("sum", "7")[change]()));
+          await ctx.sleep("later", "1h");
+          return sum;
+        },
+        { children: { sum: () => 21 } },
+      );
+    expect(await after("retry")).toMatchObject({ result: 21 });
+    await expect(after("delete")).rejects.toThrow(/can no longer read that job/);
+  });
+
   test("see the task's own schedules, and are refused for a cron expression that is not valid", async () => {
     const { result } = await ran(async () => {
       await jobs.schedule("b", { cron: "0 7 * * *" }, "mail");

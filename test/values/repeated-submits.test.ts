@@ -276,6 +276,73 @@ describe("the result of a job whose id is reused", () => {
     expect([result, runs]).toEqual([true, 2]);
   });
 
+  test("is read again although a running step submits a child after that error has ended the function", async () => {
+    await start("beside", { delay: "1h" });
+    await jobOf("beside").cancel();
+    const result = await resultOf(async (ctx) => {
+      const step = ctx.step("reuse", async () => {
+        await pass("ended");
+        await ctx.skein.run(ownId, 0);
+        return finish("beside");
+      });
+      try {
+        return (await jobOf("beside").result()) === (await step);
+      } finally {
+        setImmediate(open, "ended");
+      }
+    });
+    expect([result, runs]).toEqual([true, 2]);
+  });
+
+  test("is read again if the replay has made its calls before that error reached the function", async () => {
+    await start("early", { delay: "1h" });
+    await jobOf("early").cancel();
+    const result = await resultOf(async (ctx, run) => {
+      const reading = run === 1 ? undefined : jobOf("early").result();
+      const steps = async () => {
+        for (let n = 0; n < 20; n++) await ctx.step(`step ${n}`, () => n);
+        if (run === 1) fail();
+        return ctx.step("reuse", () => pass("read").then(() => finish("early")));
+      };
+      // The replay gets its first step only after this job has run, when the read has long ended.
+      if (run === 2) void ctx.unrecorded(() => finish("delay"));
+      const [read, reused] = await Promise.all([reading?.finally(() => open("read")), steps()]);
+      return read === reused;
+    });
+    expect([result, runs]).toEqual([true, 3]);
+  });
+
+  test.each([
+    ["the newer one in a retry from an earlier step", "start", 1],
+    ["the same in a retry from a later step", "use", 0],
+  ])("is %s", async (_, from, expected) => {
+    const started: unknown[] = [];
+    let isBroken = true;
+    program = async (ctx) => {
+      await ctx.step("start", async () => void started.push(await finish(from)));
+      const read = await jobOf(from).result();
+      await ctx.step("use", () => {});
+      return isBroken ? fail() : read;
+    };
+    const { id } = await cluster.worker.jobs.enqueue("parent", null);
+    const job = cluster.worker.jobs.job("parent", id);
+    await expect(job.result()).rejects.toThrow("planned");
+    isBroken = false;
+    await finish(from);
+    await job.retry({ from, later: "repeat" });
+    expect(await job.result()).toBe(started[expected]);
+  });
+
+  test("cannot be read once the job is deleted, although its attempt has yet to stop", async () => {
+    const { jobId } = await cluster.worker.jobs.enqueue("gated", "deleted", { id: "deleted" });
+    await expect.poll(() => gates.has("deleted")).toBe(true);
+    await cluster.worker.jobs.job("gated", "deleted").delete();
+    const url = `${cluster.url}/v1/tasks/gated/jobs/deleted/result?job=${jobId}`;
+    const response = await fetch(url, { headers: { authorization: `Bearer ${cluster.token}` } });
+    open("deleted");
+    expect(await response.json()).toMatchObject({ code: "not_found" });
+  });
+
   test("parks the job if the earlier one is gone", async () => {
     await finish("gone");
     const refusal = Promise.withResolvers<unknown>();

@@ -3,6 +3,7 @@
 import {
   begunIn,
   isInterrupted,
+  readMark,
   receiptsName,
   type StepRecord,
   type StepType,
@@ -70,10 +71,17 @@ export function rewind(
       return [{ ...record, call: { ...record.call, code: "" } }];
     if (isDiscarded(record)) return [];
     if (index > cut && isInterrupted(record)) return [unordered(record)];
+    if (index > cut && record.name === receiptsName) return withoutReads(record);
     return index > cut && isTraceOfCall(record) ? [] : [record];
   });
   const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));
   return { ok: true, records, renew: renewed.map(({ name }) => name) };
+}
+
+/** A step that runs again may give an id to another job, whose result the calls after it must then get. */
+function withoutReads(receipts: StepRecord): StepRecord[] {
+  const lines = receipts.value.split(/(?<=\n)/).filter((line) => !line.startsWith(readMark));
+  return lines.length > 0 ? [{ ...receipts, value: lines.join("") }] : [];
 }
 
 /** A replay would have to make such a call again, although the retry may take another path (Q35). */

@@ -26,11 +26,12 @@ const readsMax = limits.enqueueReceiptBytesMax / (2 * keyChars);
 
 export class Receipts {
   readonly #send: StepPort["exchange"];
+  readonly #isEnding: () => boolean;
   readonly #answers = new Map<string, string>();
   /** The lines that have not been sent, by their step. */
   readonly #unsent = new Map<string, string[]>();
   /** The receipts of the reads that no call has followed yet. */
-  #reads: [key: string, answer: string][] = [];
+  readonly #reads = new Map<string, string>();
   /** The size of all recorded and unsent lines. */
   #bytes = 0;
   #reading: Promise<StepAnswer> | undefined;
@@ -40,8 +41,10 @@ export class Receipts {
   #writing: Promise<unknown> | undefined;
   #flushing: Promise<unknown> | undefined;
 
-  constructor(send: StepPort["exchange"]) {
+  /** `isEnding` says whether the function has ended, or its attempt is bound to fail. */
+  constructor(send: StepPort["exchange"], isEnding: () => boolean) {
     this.#send = send;
+    this.#isEnding = isEnding;
   }
 
   /** Resolves when `find` knows the receipts of earlier attempts. */
@@ -81,14 +84,15 @@ export class Receipts {
    * again, even if a step beside it has been recorded meanwhile.
    */
   addRead(key: string, answer: string): void {
-    if (this.#reads.length < readsMax) this.#reads.push([key, answer]);
+    if (this.#reads.size < readsMax) this.#reads.set(key, answer);
   }
 
   /** Call this when the function makes a call, which may depend on what it has read. */
   keepReads(): void {
-    if (this.#reads.length === 0) return;
+    // A step that is still running may make calls after the read's error has ended the function.
+    if (this.#reads.size === 0 || this.#isEnding()) return;
     for (const read of this.#reads) this.addProvisional(...read);
-    this.#reads = [];
+    this.#reads.clear();
   }
 
   /** For a receipt that the leader has recorded. */

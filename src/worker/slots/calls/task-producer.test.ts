@@ -1,11 +1,16 @@
 import { expect, test } from "vitest";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { outsideSteps } from "../../../protocol/model/steps.ts";
 import { Receipts } from "./receipts.ts";
 import type { NamedCalls } from "./slot-sdk.ts";
 import { TaskProducer } from "./task-producer.ts";
 
-const newReceipts = () => new Receipts(() => Promise.reject(new Error("nothing is recorded")));
+const newReceipts = () =>
+  new Receipts(
+    () => Promise.reject(new Error("nothing is recorded")),
+    () => false,
+  );
 
 test("receipts may fill enqueueReceiptBytesMax, and a further one displaces none", () => {
   const keyOf = (n: number) => String(n).padStart(16, "0");
@@ -50,4 +55,32 @@ test("an attempt records recordedEnqueuesMax enqueues, and a further one keeps i
   const most = limits.recordedEnqueuesMax;
   expect(first).toMatchObject({ recorded: most, jobs: most + 1 });
   expect(await attempt()).toEqual(first);
+});
+
+test("a replay repeats each expired wait of a loop that has polled 10,000 times", async () => {
+  const receipts = newReceipts();
+  const poll = async (result: () => Promise<unknown>) => {
+    const producer = new TaskProducer({
+      isRepeat: false,
+      seedsJobs: true,
+      receipts,
+      step: () => undefined,
+      keyOf: (step) => step,
+      track: (start) => start(),
+      delayEnd: (call) => call,
+      declare: () => undefined,
+      failed() {},
+    });
+    // The test makes no other call.
+    const calls = producer.once({ job: (task, id) => ({ task, id, result }) } as NamedCalls);
+    const ends = new Set<unknown>();
+    for (let n = 0; n < 10_000; n++) {
+      ends.add(await calls.job("mail", "7").result().catch(String));
+      receipts.keepReads();
+    }
+    return [...ends];
+  };
+  const expired = new SkeinError("wait_expired", "Job 4f2a did not finish within 0 ms.");
+  const first = await poll(() => Promise.reject(expired));
+  expect(await poll(async () => "sent")).toEqual(first);
 });

@@ -20,6 +20,7 @@ import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts"
 import { limits } from "../../../protocol/limits.ts";
 import type { KeySource } from "../../../protocol/model.ts";
 import { outsideSteps, receiptKeyChars, receiptsName } from "../../../protocol/model/steps.ts";
+import type { Track } from "../../steps/bursts.ts";
 import { currentScope } from "../../steps/call-scope.ts";
 import { effectName } from "../../steps/effect-names.ts";
 import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
@@ -352,7 +353,7 @@ export class TaskProducer {
       task,
       id,
       view: (...given) => trackCall(track, () => job.view(...given), "view"),
-      result: (...given) => trackCall(track, () => this.#result(job, ...given), "result"),
+      result: (...given) => this.#result(track, job, ...given),
       stream: (...given) => trackDeeply(track, () => job.stream(...given), "stream"),
       cancel: (...given) => change("cancel", () => this.#removals.ofJob(job.cancel(...given))),
       delete: (...given) => change("delete", () => this.#removals.ofJob(job.delete(...given))),
@@ -368,13 +369,14 @@ export class TaskProducer {
     };
   }
 
-  #result(job: JobCalls, ...given: Parameters<JobCalls["result"]>): Promise<unknown> {
+  #result(track: Track, job: JobCalls, ...given: Parameters<JobCalls["result"]>): Promise<unknown> {
     const scope = this.#scope();
     // The function of `ctx.unrecorded` is meant to read again.
-    if (scope.step !== outsideSteps || currentScope()) return job.result(...given);
+    if (scope.step !== outsideSteps || currentScope())
+      return trackCall(track, () => job.result(...given), "result");
     const keys = this.#keysOf(scope);
     const key = keys.next(keys.digestOf(`result ${JSON.stringify([job.task, job.id])}`));
-    return replayedResult(this.#attempt, key, job, ...given);
+    return replayedResult({ ...this.#attempt, track }, key, job, ...given);
   }
 
   #change<T>(identity: readonly unknown[], act: () => Promise<T>): Promise<T> {

@@ -42,16 +42,15 @@ export function trackOf(subject: string, track: Track, effect?: string): Track {
   return (start, name) => track(start, name && `${subject}.${name}`, effect);
 }
 
-/** A call that the task has not awaited yet must not end the process only because its attempt is ending. */
 export function trackCall<T>(track: Track, ...[start, name, effect]: Request<T>): T {
   const result = track(start, name, effect);
-  if (result instanceof Promise)
-    // It has the type of `result`.
-    return handledIf(
-      result,
-      (error) => isOfEndedAttempt(error) || rejections.has(Object(error)),
-    ) as T;
-  return result;
+  // It has the type of `result`.
+  return result instanceof Promise ? (handledIfEnding(result) as T) : result;
+}
+
+/** A call that the task has not awaited yet must not end the process only because its attempt is ending. */
+export function handledIfEnding<T>(call: Promise<T>): Promise<T> {
+  return handledIf(call, (error) => isOfEndedAttempt(error) || rejections.has(Object(error)));
 }
 
 type Request<T> = [start: () => T, name: string | undefined, effect?: string | undefined];
