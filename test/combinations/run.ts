@@ -3,12 +3,11 @@
 
 import type { Plugin } from "esbuild";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
-import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { Mutant } from "../simulator/mutants.ts";
 import { bundleHarness, patching } from "../simulator/mutate.ts";
+import { importingFrom } from "./other-build.ts";
 import type { SeedResult } from "./report.ts";
 
 /** A thread never reuses a virtual port, so it cannot run any number of seeds. */
@@ -81,37 +80,6 @@ export async function runSeeds(
     }
   }
   return results;
-}
-
-/**
- * A build has no fixtures, so those come from this source. Since 0.9.0, a package has its hosted worker only as a bundle.
- * The part that runs tasks is taken from there, but the agent's thread is a string in it, and also comes from this source.
- */
-function importingFrom(build: string): Plugin {
-  const workerBundle = resolve(build, "dist/commonjs/worker.cjs");
-  return {
-    name: "other build",
-    setup(bundler) {
-      bundler.onResolve({ filter: /^(\.\.\/){2,3}src\/.*\.ts$/ }, ({ path }) => {
-        if (path.endsWith(".fixture.ts")) return undefined;
-        const built = resolve(build, path.replace(/^[./]+src/, "dist").replace(/ts$/, "js"));
-        if (!path.includes("/worker/") || existsSync(built)) return { path: built };
-        return /\/(hosted-runner|hosted-tasks|offers)\.ts$/.test(path)
-          ? { path: workerBundle }
-          : undefined;
-      });
-      bundler.onLoad({ filter: /commonjs\/worker\.cjs$/ }, ({ path }) => ({
-        contents: `${readFileSync(path, "utf8")}\nmodule.exports = { HostedRunner, hostedTasks, Offers };`,
-      }));
-      // In 0.8.0, the transport had another name and signature.
-      bundler.onLoad({ filter: /link\/node-transport\.js$/ }, ({ path }) => {
-        if (existsSync(path)) return undefined;
-        const contents = `import { poolTransport } from "../worker/hosted/pool-transport.js";
-          export const nodeTransport = (_dialer, max) => ({ transport: poolTransport("", max) });`;
-        return { contents, resolveDir: resolve(path, "..") };
-      });
-    },
-  };
 }
 
 export function seedsFrom(first: number, count: number): number[] {
