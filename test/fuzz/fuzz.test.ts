@@ -8,14 +8,25 @@ import { changing, Fuzzer } from "./fuzzer.ts";
 import { startEchoApp } from "../processes/echo-app.ts";
 import { testSeed } from "../tools/seed.ts";
 
+/** A task that pauses a limit for much longer than the test runs. */
+const throttled = `(_, ctx) => {
+  const provider = defineLimit({ name: "provider", concurrency: 1 });
+  const call = () => { throw ctx.retryAfter("12h", { pause: provider }); };
+  return ctx.step("call", call, { uses: [provider] });
+}`;
+
 test("after odd requests to every changing route, a restarted master has the same state", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
-  await startEchoApp(cluster, "w3", ["a", "b", "constructor"]);
+  await startEchoApp(cluster, "w3", ["a", "b", "constructor"], throttled);
   // Only an app or a subscription without workers can be removed.
   await startEchoApp(cluster, "w4", ["old"], undefined, "retired", "paid");
   await cluster.killWorker("w4");
-  // The task that lends its task token must run on w1.
   await using skein = await cluster.connect();
+  const pauses = async () =>
+    (await skein.client.limits()).items.find(({ name }) => name === "provider")?.pauses;
+  await skein.client.enqueue({ jobs: [{ task: "a", input: null }] });
+  await expect.poll(pauses).toBe(1);
+  // The task that lends its task token must run on w1.
   await skein.client.cordonWorker("w3");
   const fuzzer = new Fuzzer(cluster, testSeed);
   // A lone master has nobody to step down for, and a what-if changes nothing.
@@ -25,6 +36,7 @@ test("after odd requests to every changing route, a restarted master has the sam
   await fuzzer.run(8, wanted);
   expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
   expect(wanted.filter((name) => !fuzzer.accepted.has(name))).toEqual([]);
+  expect(await pauses()).toBe(0);
 });
 
 test("the fuzzer finds the fault of 0.6.0", async () => {

@@ -26,6 +26,8 @@ const lasting: Readonly<Record<string, readonly string[]>> = {
   services: ["name", "routes", "by"],
   data: ["name", "kind", "size", "kept", "until"],
   tokens: ["name", "role", "on", "by", "created"],
+  // No pause expires during a run.
+  limits: ["name", "pauses"],
 };
 
 export class Fuzzer {
@@ -123,10 +125,12 @@ export class Fuzzer {
   async #view(): Promise<Set<string>> {
     const rows = new Set<string>();
     for (const [list, fields] of Object.entries(lasting)) {
-      const { json, text } = await this.#send(
+      const { status, json, text } = await this.#send(
         "GET",
-        `/v1/${list}${["tokens", "services"].includes(list) ? "" : "?limit=1000"}`,
+        `/v1/${list}${["tokens", "services", "limits"].includes(list) ? "" : "?limit=1000"}`,
       );
+      // An older release has no limits on calls.
+      if (list === "limits" && status === 404) continue;
       if (!Array.isArray(json["items"])) throw new Error(`no list of ${list}: ${text}`);
       for (const item of json["items"] as Json[]) {
         // These leave their lists by themselves.
@@ -209,6 +213,7 @@ export class Fuzzer {
       return this.#namedTarget(name);
     if (name === "removeApp") return { app: "retired" };
     if (name === "unsubscribe") return { topic: "paid", task: "old" };
+    if (name === "resumeLimit") return { limit: "provider" };
     if (name === "loss" || name === "acknowledgeLoss") return this.#lossTarget();
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";

@@ -28,7 +28,7 @@ export async function startEchoApp(
   const file = join(project, "jobs.js");
   await writeFile(
     file,
-    `import { defineTask${topic ? ", defineTopic" : ""} } from "skein";\n${tasks.join("\n")}\n`,
+    `import { defineLimit, defineTask, defineTopic } from "skein";\n${tasks.join("\n")}\n`,
   );
   cluster.startWorker(id, ["--app", file]);
   await using skein = await cluster.connect();
