@@ -18,10 +18,13 @@ const throttled = `(_, ctx) => {
 test("after odd requests to every changing route, a restarted master has the same state", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
   await startEchoApp(cluster, "w3", ["a", "b", "constructor"], throttled);
-  // Only an app or a subscription without workers can be removed.
+  // Only a lost worker, and an app or a subscription without workers, can be removed.
   await startEchoApp(cluster, "w4", ["old"], undefined, "retired", "paid");
   await cluster.killWorker("w4");
   await using skein = await cluster.connect();
+  const stateOfW4 = async () =>
+    (await skein.client.workers()).items.find(({ id }) => id === "w4")?.state;
+  await expect.poll(stateOfW4).toBe("lost");
   const pauses = async () =>
     (await skein.client.limits()).items.find(({ name }) => name === "provider")?.pauses;
   await skein.client.enqueue({ jobs: [{ task: "a", input: null }] });

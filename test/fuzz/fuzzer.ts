@@ -213,6 +213,7 @@ export class Fuzzer {
       return this.#namedTarget(name);
     if (name === "removeApp") return { app: "retired" };
     if (name === "unsubscribe") return { topic: "paid", task: "old" };
+    if (name === "forgetWorker") return { worker: "w4" };
     if (name === "resumeLimit") return { limit: "provider" };
     if (name === "loss" || name === "acknowledgeLoss") return this.#lossTarget();
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
