@@ -46,9 +46,6 @@ export type Act =
 type Sign = (typeof signs)[number];
 type Context = TaskContext<undefined>;
 
-/** A function that has ignored its abort for this long is no longer an attempt. */
-const abandonedAfterMs = 30_000;
-
 export function appTasks(outside: Outside, jobs: () => Producer, report: Report): object[] {
   const end = ({ id }: Job, how: string) => {
     if (outside.unfinished.delete(id)) report.say(`    ${id} ${how}`);
@@ -57,9 +54,13 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
   async function run(job: Job, ctx: Context, act = job.act): Promise<void> {
     outside.started.add(job.id);
     report.say(`    ${job.id} runs as ${ctx.job.slice(0, 6)} on ${ctx.worker}`);
-    if (job.options?.timeouts && !job.options.retry && act.kind !== "undo")
-      ctx.signal.addEventListener("abort", () => end(job, "has timed out"));
-    await perform(job, act, ctx);
+    try {
+      await perform(job, act, ctx);
+    } finally {
+      // An attempt ends with its function, not with its abort (H8). One that ignores its timeout is still a stall.
+      if (ctx.signal.aborted && job.options?.timeouts && !job.options.retry)
+        end(job, "has timed out");
+    }
     outside.advanced(job);
     end(job, "has finished");
   }
@@ -69,10 +70,7 @@ export function appTasks(outside: Outside, jobs: () => Producer, report: Report)
       case "work":
         return outside.whileBusy(job.id, () => work(act, ctx, () => outside.advanced(job)));
       case "call":
-        ctx.signal.addEventListener("abort", () => {
-          if (!act.isAbortable) setTimeout(() => outside.busy.delete(job.id), abandonedAfterMs);
-        });
-        return outside.whileBusy(job.id, () => call(act, ctx, outside));
+        return outside.whileBusy(job.id, () => call(job, act, ctx, outside));
       case "poll":
         return outside.whileBusy(job.id, () => poll(act, ctx, outside));
       case "be rejected":
@@ -132,10 +130,18 @@ async function work(
   }
 }
 
-function call(act: Act & { kind: "call" }, { signal }: Context, outside: Outside): Promise<void> {
+function call(
+  { id }: Job,
+  act: Act & { kind: "call" },
+  { signal }: Context,
+  outside: Outside,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     void outside.providerRepaired.then(resolve);
-    if (act.isAbortable) signal.addEventListener("abort", () => reject(signal.reason));
+    signal.addEventListener("abort", () => {
+      if (act.isAbortable) reject(signal.reason);
+      else outside.abortedAt.set(id, Date.now());
+    });
   });
 }
 

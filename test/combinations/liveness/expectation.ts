@@ -1,5 +1,5 @@
-// A model of the rules in docs/reference/stalled-work.md. It derives what the status must say from the plan and from what the
-// handlers have done, and shares neither code nor constants with the rule.
+// A model of the rules in docs/reference/stalled-work.md, and of those for overdue attempts in apps.md. It derives what the
+// status must say from the plan and from what the handlers have done, and shares neither code nor constants with the rules.
 
 import { exempt } from "../../exemptions.ts";
 import { levels, type Expected } from "./oracle.ts";
@@ -7,6 +7,11 @@ import type { Outside } from "./outside.ts";
 import { hasTurnover, type Cause, type Plan } from "./plan.ts";
 
 const clockStoppers: readonly Cause[] = ["sleep", "event", "delay", "rate", "paused queue"];
+const defaultBoundMs = 600_000;
+/** An attempt that has ignored its abort for this long is overdue. */
+const overdueMs = 30_000;
+/** A worker repeats its overdue attempts and their ages at this interval, which is how a leader learns of either. */
+const loadMs = 5_000;
 
 function warningMsOf({ usualMs }: Plan): number {
   return usualMs === undefined ? 900_000 : Math.max(60_000, 5 * usualMs);
@@ -14,7 +19,7 @@ function warningMsOf({ usualMs }: Plan): number {
 
 /** Without the postponement by a timeout. */
 export function pageMsOf(plan: Plan): number {
-  return Math.max(warningMsOf(plan), plan.boundMs ?? 600_000);
+  return Math.max(warningMsOf(plan), plan.boundMs ?? defaultBoundMs);
 }
 
 /** Work that has made no progress since some time. */
@@ -47,7 +52,7 @@ export class Expectation {
     const isNewAndLogs = usualMs === undefined && signOfLife === "logs";
     const graceMs = exempt("output of a new task", isNewAndLogs) ? 3_600_000 : 0;
     let [least, most] = [0, 0];
-    for (const { since, joinedAt = since, pageMs } of this.#waits()) {
+    for (const { since, joinedAt = since, pageMs } of this.#waits(time)) {
       const start = exempt("new leader", this.electedAt > since) ? this.electedAt : since;
       least = Math.max(least, levelAfter(time - Math.max(start, joinedAt), pageMs + graceMs));
       most = Math.max(most, levelAfter(time - since, pageMs));
@@ -55,15 +60,25 @@ export class Expectation {
     return { least, most };
   }
 
-  #waits(): Wait[] {
+  /** The levels of `AbortIgnored` that are right at `time`. */
+  overdueAt(time: number): Expected {
+    const ms = time - Math.min(...this.#outside.abortedAt.values());
+    if (ms < overdueMs) return { least: levels.nothing, most: levels.nothing };
+    const { boundMs = defaultBoundMs } = this.#plan;
+    const levelAfter = (ageMs: number) => (ageMs >= boundMs ? levels.page : levels.warning);
+    const isKnown = time - this.electedAt >= loadMs;
+    return { least: isKnown ? levelAfter(ms - loadMs) : levels.nothing, most: levelAfter(ms) };
+  }
+
+  #waits(time: number): Wait[] {
     if (exempt("stopped clock", clockStoppers.includes(this.#plan.cause))) return [];
-    return [...this.#attempts(), ...this.#backlog()];
+    return [...this.#attempts(time), ...this.#backlog()];
   }
 
   /** A job in a backoff is not busy, so neither it nor its parent is among these. */
-  #attempts(): Wait[] {
+  #attempts(time: number): Wait[] {
     const { cause, nesting, first, timeoutMs = 0 } = this.#plan;
-    const { busy, unfinished, started } = this.#outside;
+    const { abortedAt, busy, unfinished, started } = this.#outside;
     const hasWaiter = (id: string) =>
       cause === "cycle of waits" ||
       id.endsWith(".inner") ||
@@ -75,8 +90,10 @@ export class Expectation {
         : first
             .map(({ id }) => id)
             .filter((id) => cause === "cycle of waits" && unfinished.has(id));
-    return [...busy, ...stuck.map((id) => [id, this.#beganAt] as const)].map(([id, since]) => {
+    return [...busy, ...stuck.map((id) => [id, this.#beganAt] as const)].flatMap(([id, since]) => {
       const isAlone = exempt("nothing behind a stall", !hasWaiter(id));
+      // `overdueAt` requires the report that replaces this warning.
+      if (isAlone && time - (abortedAt.get(id) ?? Infinity) >= overdueMs) return [];
       return { since, pageMs: isAlone ? Infinity : this.#postponedBy(timeoutMs) };
     });
   }

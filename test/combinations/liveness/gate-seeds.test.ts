@@ -10,7 +10,10 @@ const cutDuringUpload = 61_736_951_907;
 const isolatedLeader = 167;
 const regressions = {
   "an undo ignores its timeout, and fails only after the fault is removed": 127,
-  "a function ignores its timeout until it is abandoned": 66,
+  "an awaited job ignores its timeout": 66,
+  "a parent waits for an overdue child during a restart": 345,
+  "nothing waits behind an overdue attempt": 1_410,
+  "an overdue undo keeps its ordered key, and is overtaken once it fails": 1_629,
   "a new leader hears an unchanged percentage": 102,
   "work depends on a job that awaits one in a backoff": 144,
   "the first attempt to end after a restart is a slow one": 347,
@@ -48,6 +51,7 @@ test.each([
   "with renewed pauses: page",
   "with timeouts: page",
   "with cancels: page",
+  "ignored abort: page",
   "cycle of waits: page",
   "idle worker: page",
   "overtaken: warning",

@@ -1,5 +1,6 @@
 // Judges a cluster as its user can: by which jobs have ended, and by what the status and the probes respond.
 
+import type { OverviewView } from "../../../src/protocol/chart-views.ts";
 import type { FaultKind, Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import type { Site } from "./site.ts";
@@ -13,8 +14,9 @@ export const alertAfterMs = 10_000;
 const recoveryMs = 300_000;
 
 export const isHealthy = (verdict: string): boolean => verdict.startsWith("Healthy");
-/** Only the rule of progress says this. For a stall of work, the oracle ignores all other problems. */
+/** Only the rule of progress says this. No other problem can stand in for it. */
 const reportsStall = (text: string): boolean => /no progress/.test(text);
+const reportsOverdue = (text: string): boolean => /because it ignores its abort/.test(text);
 
 export const levels = { nothing: 0, warning: 1, page: 2 } as const;
 export const levelNames = Object.keys(levels);
@@ -23,6 +25,12 @@ export const levelNames = Object.keys(levels);
 export interface Expected {
   readonly least: number;
   readonly most: number;
+}
+
+/** What the status must say at a time: about stalled work, and about attempts that ignore their abort. */
+interface Model {
+  at(time: number): Expected;
+  overdueAt(time: number): Expected;
 }
 
 /** Waits until this long after the leader's next or latest check. */
@@ -48,45 +56,44 @@ export class Oracle {
   }
 
   /**
-   * Compares the reported level with the expected one until `isDone`. Returns the highest, or undefined after a fault.
+   * Compares the reported levels with the expected ones until `isDone`. Returns the highest of a stall, or undefined after a fault.
    * To keep a seed cheap, it asks only on both sides of each expected change, and every `pollMs` between them.
    */
-  async follow(
-    subject: string,
-    expectedAt: (time: number) => Expected,
-    isDone: () => boolean,
-  ): Promise<number | undefined> {
-    let before = expectedAt(Date.now());
-    let [level, highest, askedAt, unpagedAt, mayHavePaged] = [0, 0, 0, 0, false];
+  async follow(subject: string, model: Model, isDone: () => boolean): Promise<number | undefined> {
+    const stall = new Gauge("", reportsStall, (time) => model.at(time));
+    const overdue = new Gauge(" for an ignored abort", reportsOverdue, (time) =>
+      model.overdueAt(time),
+    );
+    const gauges = [stall, overdue];
+    let [highest, askedAt, unpagedAt, mayHavePaged] = [0, 0, 0, false];
     const fail = (kind: FaultKind, text: string) => void this.fail(kind, `${subject}. ${text}`);
     while (!isDone()) {
       await pauseUntilPhase(0.9 * checkMs);
       const now = Date.now();
-      const expected = expectedAt(now);
-      const least = Math.min(before.least, expected.least);
-      const most = Math.max(before.most, expected.most);
-      before = expected;
-      mayHavePaged ||= most === levels.page;
-      if (least < levels.page) unpagedAt = now;
-      const isChanging = level < least || level > most || expectedAt(now + checkMs).most > most;
-      if (isChanging || now - askedAt >= pollMs) [level, askedAt] = [await this.#level(), now];
-      highest = Math.max(highest, level);
-      if (level < least) return fail("silent stall", `The ${levelNames[least]} is missing.`);
-      if (level > most) return fail("false alarm", `No ${levelNames[level]} is due.`);
+      for (const gauge of gauges) gauge.advance(now);
+      mayHavePaged ||= stall.allowed.most === levels.page;
+      if (stall.allowed.least < levels.page) unpagedAt = now;
+      if (gauges.some((gauge) => gauge.isChanging(now)) || now - askedAt >= pollMs) {
+        const { verdict, attention } = await this.#site.client.overview();
+        this.#note(verdict);
+        for (const gauge of gauges) gauge.read(attention);
+        askedAt = now;
+      }
+      highest = Math.max(highest, stall.level);
+      for (const { level, allowed, suffix } of gauges) {
+        if (level < allowed.least)
+          return fail("silent stall", `The ${levelNames[allowed.least]}${suffix} is missing.`);
+        if (level > allowed.most)
+          return fail("false alarm", `No ${levelNames[level]}${suffix} is due.`);
+      }
       if (this.#site.hasStallAlert) {
         if (!mayHavePaged) return fail("false alarm", "No alert is due.");
       } else if (now - unpagedAt > alertAfterMs)
         return fail("silent stall", "The alert is missing.");
     }
+    if (overdue.level > levels.nothing)
+      this.#report.situations.push(`ignored abort: ${levelNames[overdue.level]}`);
     return highest;
-  }
-
-  async #level(): Promise<number> {
-    const { verdict, attention } = await this.#site.client.overview();
-    this.#note(verdict);
-    const stalls = attention.filter(({ text }) => reportsStall(text));
-    if (stalls.some(({ level }) => level === "bad")) return levels.page;
-    return stalls.length > 0 ? levels.warning : levels.nothing;
   }
 
   /** Polls the status until `isDone`, and returns false if that has not happened in time. */
@@ -119,5 +126,48 @@ export class Oracle {
   fail(kind: FaultKind, detail = ""): void {
     const unfinished = [...this.#site.outside.unfinished].slice(0, 5).join(", ") || "none";
     this.#report.fault(kind, `${detail} Unfinished: ${unfinished}. Status: ${this.verdict}`.trim());
+  }
+}
+
+/** One kind of report: its level in the latest overview, and the levels that are right. */
+class Gauge {
+  level: number = levels.nothing;
+  /** Spans the latest two checks, because the leader may not have seen a change between them yet. */
+  allowed: Expected;
+  /** Follows the name of a level in the text of a fault. */
+  readonly suffix: string;
+  readonly #matches: (text: string) => boolean;
+  readonly #expectedAt: (time: number) => Expected;
+  #before: Expected;
+
+  constructor(
+    suffix: string,
+    matches: (text: string) => boolean,
+    expectedAt: (time: number) => Expected,
+  ) {
+    this.suffix = suffix;
+    this.#matches = matches;
+    this.#expectedAt = expectedAt;
+    this.allowed = this.#before = expectedAt(Date.now());
+  }
+
+  advance(now: number): void {
+    const expected = this.#expectedAt(now);
+    this.allowed = {
+      least: Math.min(this.#before.least, expected.least),
+      most: Math.max(this.#before.most, expected.most),
+    };
+    this.#before = expected;
+  }
+
+  isChanging(now: number): boolean {
+    const { least, most } = this.allowed;
+    return this.level < least || this.level > most || this.#expectedAt(now + checkMs).most > most;
+  }
+
+  read(attention: OverviewView["attention"]): void {
+    const own = attention.filter(({ text }) => this.#matches(text));
+    if (own.some(({ level }) => level === "bad")) this.level = levels.page;
+    else this.level = own.length > 0 ? levels.warning : levels.nothing;
   }
 }

@@ -6,6 +6,8 @@ export class Outside {
   readonly started = new Set<string>();
   /** By id: the jobs that are working or calling the provider, and when each began or last advanced. */
   readonly busy = new Map<string, number>();
+  /** By id: when each job that ignores its abort was aborted. It stays busy until the provider is repaired. */
+  readonly abortedAt = new Map<string, number>();
   /** When a job in the line under test last advanced. */
   advancedAt = 0;
   /** The same without the children of suspended parents, which have released their keys and their places. */

@@ -69,10 +69,12 @@ async function judge(
   const workMs = cause === "awaits a free job" ? 30_000 : patientMsMax;
   const end = Date.now() + (isStall ? (plan.restartAtMs ?? 0) + lastLimitMs + beyondMs : workMs);
   const isFinished = () => !hasTurnover(signOfLife) && [...first, ...behind].every(hasEnded(site));
+  // The limit of an ignored abort counts from that abort.
+  const overdueEnd = () => Math.max(...site.outside.abortedAt.values()) + pageMsOf(plan) + beyondMs;
   const highest = await oracle.follow(
     subject,
-    (time) => expectation.at(time),
-    () => isFinished() || Date.now() > end,
+    expectation,
+    () => isFinished() || Date.now() > Math.max(end, overdueEnd()),
   );
   if (highest === undefined) return false;
   const outcome = levelNames[highest];
@@ -178,18 +180,31 @@ async function pauseUnlessOver(ms: number, course: Course): Promise<void> {
 }
 
 /** Failures are problems too. A task is failing until most of its recent jobs have succeeded, and an undo is owed. */
-async function repairFailures({ site, oracle }: Stage, { first, nesting }: Plan): Promise<void> {
-  // A handler that ignores its timeout has ended for the outside before its job has failed.
+async function repairFailures(stage: Stage, { first, nesting, bottleneck }: Plan): Promise<void> {
+  const { site, oracle } = stage;
+  // A handler ends before the master records that its job has failed.
   const isIdle = async () =>
     oracle.isFinished &&
     (await site.client.jobs({ filter: "state:unfinished" })).items.length === 0;
   if (!(await isIdle())) await oracle.within(600_000, isIdle);
   const { items } = await site.client.jobs({ filter: "state:failed" });
-  for (const { id, undoOf } of items) if (undoOf) await site.client.retryJob(id, {});
+  for (const { id, undoOf } of items)
+    if (undoOf) await retryUndo(stage, id, bottleneck === "ordered key");
   const task =
     nesting === "child" || nesting === "awaited job" ? "invoice" : (first[0]?.task ?? "order");
   const act: Act = { kind: "work", partsMs: [] };
   for (const { id } of items.slice(0, 20)) await site.enqueue({ id: `${id}.again`, task, act });
+}
+
+/** Once the next job of its ordered key has started, an undo could reverse that job's work, so it must need `force`. */
+async function retryUndo({ site, oracle }: Stage, id: string, isOvertaken: boolean): Promise<void> {
+  try {
+    await site.client.retryJob(id);
+    if (isOvertaken) oracle.fail("retried out of order", "An overtaken undo needed no force.");
+  } catch (error) {
+    if (!isOvertaken || !Object(error).details?.needsForce) throw error;
+    await site.client.retryJob(id, { force: true });
+  }
 }
 
 /** A user cancels the last job of each cycle. A cycle may form only now, in the places that this frees. */
