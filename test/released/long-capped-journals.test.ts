@@ -31,16 +31,14 @@ const old: typeof current = {
 
 const seedsEach = 2;
 const snapshotBatches = 25;
-// A capped cluster refuses the workers of an app with limits.
-const capped = workloads.filter((workload) => workload !== "limits on calls");
-const runs = capped.flatMap((workload) =>
+const runs = workloads.flatMap((workload) =>
   Array.from({ length: seedsEach }, (_, n) => ({ workload, seed: firstSeeds[workload] + n })),
 );
 
 test.for(runs)(
   "the previous release reads a capped cluster: $workload, seed $seed",
   async ({ seed }) => {
-    const world = new World(seed);
+    const world = new World(seed, lowestLevelCap);
     onTestFinished(applyLimits(world.knobs.limits));
     onTestFinished(endAlertsSoon());
     const oldLimits = { ...old.limits };
@@ -71,7 +69,6 @@ async function cappedJournal(world: World): Promise<StoredBatch[]> {
     // A journal that was put back from an older copy has lost its later batches.
     batches.splice(batch.index - 1, Infinity, batch);
   };
-  world.levelCap = lowestLevelCap;
   await world.runWithPromises();
   return batches;
 }

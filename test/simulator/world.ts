@@ -120,8 +120,8 @@ export class World {
   readonly operator: Operator;
   readonly tokens = new Tokens(this);
   readonly packer = new Packer(this);
-  /** A test may set this before the run, to make all masters cap the feature level. */
-  levelCap: number | undefined;
+  /** The feature level at which all masters hold the cluster. */
+  readonly levelCap: number | undefined;
   /** Set in the seeds that have blobs. */
   readonly data: SimData | undefined;
   /** Set in the seeds that have services. */
@@ -158,7 +158,8 @@ export class World {
   corruption: Corruption | undefined;
   dispatchMax = 20_000;
 
-  constructor(seed: number) {
+  constructor(seed: number, levelCap?: number) {
+    this.levelCap = levelCap;
     const root = new Random(`seed ${seed}`);
     const forks = streams.map((stream) => [stream, root.fork(stream)] as const);
     this.random = Object.fromEntries(forks) as World["random"];

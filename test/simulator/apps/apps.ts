@@ -11,7 +11,14 @@ import type { World } from "../world.ts";
 import { AppChecker } from "./checker.ts";
 import { SimErasures } from "./erasures.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
-import { hasTask, limitVersions, topicVersions, undoVersions, versions } from "./knobs.ts";
+import {
+  cappedVersions,
+  hasTask,
+  limitVersions,
+  topicVersions,
+  undoVersions,
+  versions,
+} from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
 import { SimRooms } from "./rooms.ts";
 import { SimTopics } from "./topics.ts";
@@ -63,8 +70,11 @@ export class SimApps {
 
   constructor(world: World, hasUndos: boolean, hasTopics = false, hasLimits = false) {
     this.world = world;
-    this.versions = hasTopics ? topicVersions : hasUndos ? undoVersions : versions;
-    if (hasLimits) [this.versions, this.limits] = [limitVersions, new SimLimits(this)];
+    const isCapped = world.levelCap !== undefined;
+    const newer = hasLimits ? limitVersions : hasTopics ? topicVersions : undefined;
+    if (newer) this.versions = isCapped ? cappedVersions(newer) : newer;
+    else this.versions = hasUndos ? undoVersions : versions;
+    this.limits = hasLimits && !isCapped ? new SimLimits(this) : undefined;
     this.topics = hasTopics ? new SimTopics(this) : undefined;
     this.undos = hasUndos ? new SimUndos(this) : undefined;
     const random = (this.random = world.random.apps);

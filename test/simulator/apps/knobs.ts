@@ -146,6 +146,14 @@ export const topicVersions: readonly Manifest[] = undoVersions.map((one, place) 
   return { ...one, version: `${one.version}t`, tasks: [...one.tasks, ...(subscribers ?? [])] };
 });
 
+/**
+ * A cluster whose feature level is capped refuses the workers of a version with limits or subscriptions. Its user
+ * still deploys some of `newer`, but begins and ends with a version that has neither.
+ */
+export function cappedVersions(newer: readonly Manifest[]): readonly Manifest[] {
+  return undoVersions.toSpliced(1, 0, ...newer.slice(0, 2));
+}
+
 export function hasTask({ tasks }: Manifest, name: string): boolean {
   return tasks.some((one) => one.name === name || (one.undo && undoName(one.name) === name));
 }
