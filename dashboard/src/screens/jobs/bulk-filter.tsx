@@ -88,9 +88,13 @@ export function cancelQuestion(jobs: number): string {
 export function Outcome({ outcome }: { readonly outcome: BulkView }) {
   const failed = outcome.items.filter(({ ok }) => !ok);
   const { missedRows = 0 } = outcome;
+  const isIncomplete = missedRows > 0;
   return (
     <>
-      <p role={missedRows > 0 ? "alert" : "status"}>
+      <p
+        role={isIncomplete ? "alert" : "status"}
+        className={isIncomplete ? "error-note" : undefined}
+      >
         {count(outcome.done)} done, {count(failed.length + missedRows)} failed.{" "}
         <Prose text={outcome.note} />
       </p>
