@@ -6,10 +6,11 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { defineConfig, type Plugin } from "vite";
+import { defineConfig, normalizePath, type Plugin } from "vite";
 
 const root = fileURLToPath(new URL(".", import.meta.url));
 const outDir = fileURLToPath(new URL("../dist/dashboard", import.meta.url));
+const shared = normalizePath(fileURLToPath(new URL("../src/", import.meta.url)));
 const visibleJsx = fileURLToPath(new URL("src/ui/visible-jsx.ts", import.meta.url));
 
 function packed(): Plugin {
@@ -51,8 +52,12 @@ export default defineConfig({
   build: {
     // In kB. This is about the 250 kB of gzipped script that the page may have.
     chunkSizeWarningLimit: 780,
-    // The client loads some of its modules lazily, for the sake of short commands.
-    rolldownOptions: { output: { codeSplitting: false } },
+    rolldownOptions: {
+      // The client loads some of its modules lazily, for the sake of short commands.
+      output: { codeSplitting: false },
+      // Otherwise an unused module stays in the page if it builds a table with a call or a spread.
+      treeshake: { moduleSideEffects: (id) => (id.startsWith(shared) ? false : undefined) },
+    },
     outDir,
     emptyOutDir: true,
     target: "es2023",

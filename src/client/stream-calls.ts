@@ -12,16 +12,9 @@ import type { Values } from "./query.ts";
 import { closable } from "./resume.ts";
 import { lines, logRecords, outcomeEvents } from "./streams.ts";
 import { streamSilenceMs, taskStream, type StreamOptions, type TaskStream } from "./task-stream.ts";
-import type { TransportResponse } from "./transport.ts";
 import { onAbort } from "./wait.ts";
 
-export function streamCalls(caller: Caller) {
-  const open = (path: string, options: CallOptions, headers: Readonly<Record<string, string>>) =>
-    caller.call<TransportResponse>(
-      { method: "GET", path, headers, silenceMs: streamSilenceMs, streams: true },
-      options,
-      async (response) => response,
-    );
+export function outcomeCalls(caller: Caller) {
   return {
     outcomes: (job, given) =>
       closable(given, (options) => {
@@ -32,9 +25,12 @@ export function streamCalls(caller: Caller) {
         };
         return outcomeEvents(
           (after) =>
-            open(pathOf("outcomes", { job }, { after, ...query }), options, {
-              accept: outcomeStreamType,
-            }),
+            open(
+              caller,
+              pathOf("outcomes", { job }, { after, ...query }),
+              outcomeStreamType,
+              options,
+            ),
           { signal: options.signal, after: options.after, follow },
         );
       }),
@@ -43,12 +39,20 @@ export function streamCalls(caller: Caller) {
         const follow = options.follow ? "1" : "0";
         return lines(
           (from) =>
-            open(pathOf("results", { job }, { from, follow }), options, {
-              accept: "application/x-ndjson",
-            }),
+            open(
+              caller,
+              pathOf("results", { job }, { from, follow }),
+              "application/x-ndjson",
+              options,
+            ),
           { signal: options.signal, from: options.from },
         );
       }),
+  } satisfies Partial<JobClient>;
+}
+
+export function logCalls(caller: Caller) {
+  return {
     logs: (job, task, given) =>
       closable(given, (options) => {
         const { grep, since, step, tail: last } = options;
@@ -57,13 +61,10 @@ export function streamCalls(caller: Caller) {
         const stream = searches ? (options.stream ?? "both") : "both";
         const unmasked = options.unmasked ? "1" : undefined;
         const query = { stream, follow: options.follow ? "1" : "0", grep, since, step, unmasked };
-        return logRecords(
-          (from, attempt, tail) =>
-            open(pathOf("logs", { job, task }, { ...query, from, attempt, tail }), options, {
-              accept: "application/octet-stream",
-            }),
-          options,
-        );
+        return logRecords((from, attempt, tail) => {
+          const path = pathOf("logs", { job, task }, { ...query, from, attempt, tail });
+          return open(caller, path, "application/octet-stream", options);
+        }, options);
       }),
   } satisfies Partial<JobClient>;
 }
@@ -95,7 +96,11 @@ export function taskStreamCalls(caller: Caller): TaskStreamClient {
 }
 
 function openEvents(caller: Caller, path: string, options: CallOptions) {
-  const headers = { accept: eventStreamType };
+  return open(caller, path, eventStreamType, options);
+}
+
+function open(caller: Caller, path: string, accept: string, options: CallOptions) {
+  const headers = { accept };
   const request = { method: "GET", path, headers, silenceMs: streamSilenceMs, streams: true };
   return caller.call(request, options, async (response) => response);
 }

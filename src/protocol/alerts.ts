@@ -4,18 +4,6 @@
 import type { AlertLevel } from "./model/alerts.ts";
 
 export interface AlertDefinition {
-  /** What `about` names. It is "" for the cluster, and the first lost batch for a commit loss. */
-  readonly subject:
-    | "cluster"
-    | "master"
-    | "worker"
-    | "task"
-    | "queue"
-    | "service"
-    | "schedule"
-    | "hook"
-    | "owner"
-    | "batch";
   /** The usual severity. A check may raise or lower it, as for a disk that is almost full. */
   readonly level: AlertLevel;
   /** The severity of the rule `Skein<name>` in deploy/prometheus, if there is one. */
@@ -43,26 +31,22 @@ export interface AlertDefinition {
 /** The order matters: an alert can cause those after it, but seldom those before it. */
 const table = {
   BatchesLost: {
-    subject: "batch",
     level: "bad",
     isOfState: true,
     advice:
       "Compare the jobs of that time span with your own records and external services, then acknowledge the lost commits.",
   },
   FolderDeleted: {
-    subject: "master",
     level: "bad",
     summary: "{who} {was} running with a deleted directory",
   },
   DiskFull: {
-    subject: "master",
     level: "warn",
     rule: "critical",
     blocksTasks: true,
     summary: "{who} {was} low on disk space",
   },
   DatabaseFull: {
-    subject: "cluster",
     level: "bad",
     blocksTasks: true,
     summary: "The database {was} too full to accept submits",
@@ -70,7 +54,6 @@ const table = {
       "Delete jobs with `skein job delete`, remove named data, or start the masters with a higher `--database-max`.",
   },
   DatabaseFilling: {
-    subject: "cluster",
     level: "warn",
     summary: "The database {was} filling up",
     advice:
@@ -78,41 +61,35 @@ const table = {
     command: "skein queue list",
   },
   MemoryFull: {
-    subject: "cluster",
     level: "warn",
     summary: "The cluster's state {was} close to its memory limit",
     advice: "Add workers, cancel jobs, or give the masters more memory. To see what uses it:",
     command: "skein status",
   },
   ArchiveTrouble: {
-    subject: "master",
     level: "bad",
     rule: "critical",
     blocksTasks: true,
     summary: "{who} {was} unable to write to the archive",
   },
   StoreFailing: {
-    subject: "cluster",
     level: "bad",
     summary: "The store {was} failing, and large values had to wait",
     advice: "Fix the database or the bucket. Pending values will then be stored. To see the error:",
     command: "skein status",
   },
   BucketShared: {
-    subject: "cluster",
     level: "warn",
     summary: "The bucket {was} shared with a copy of this cluster",
     advice:
       "Stop the cluster that is running on the copy. Deletions resume after the bucket's grace period.",
   },
   ResultsWait: {
-    subject: "cluster",
     level: "bad",
     summary: "No master {was} able to store the results of some tasks",
     advice: "Free up space on the masters' disks. The results will then be stored.",
   },
   IdsForgotten: {
-    subject: "master",
     level: "warn",
     summary: "{who} {was} leading without the ids of some earlier jobs",
     advice:
@@ -120,14 +97,12 @@ const table = {
     command: "skein master list",
   },
   RetentionCut: {
-    subject: "cluster",
     level: "warn",
     summary: "The archive {was} too small to retain jobs for long enough",
     advice: "Give the archive more space, or shorten the retention of busy queues.",
     command: "skein queue list",
   },
   CodeChanged: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     summary: "{who} {was} running from deleted or changed code",
@@ -135,37 +110,32 @@ const table = {
       "Install the master's version of Skein or a later one, and restart the master. An application restarts its local master automatically.",
   },
   SnapshotFailing: {
-    subject: "master",
     level: "bad",
     rule: "warning",
     summary: "{who} {was} unable to take snapshots",
     advice: "Fix the error in the master's log. The snapshot is retried automatically.",
   },
   ClusterCheckpointFailing: {
-    subject: "cluster",
     level: "warn",
     summary: "The leader {was} unable to create a cluster checkpoint",
     advice: "Check the leader's disk and the store.",
     command: "skein status",
   },
   JournalEngine: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     summary: "{who} {was} reporting journal engine warnings",
   },
-  JournalStalled: { subject: "master", level: "warn" },
-  MasterStalled: { subject: "master", level: "warn" },
-  WorkersSilent: { subject: "cluster", level: "warn", isOfState: true, blocksTasks: true },
-  WorkerAiling: { subject: "worker", level: "bad", summary: "{who} {was} unable to start tasks" },
+  JournalStalled: { level: "warn" },
+  MasterStalled: { level: "warn" },
+  WorkersSilent: { level: "warn", isOfState: true, blocksTasks: true },
+  WorkerAiling: { level: "bad", summary: "{who} {was} unable to start tasks" },
   WorkerSilent: {
-    subject: "worker",
     level: "warn",
     isOfState: true,
     summary: "{who} {was} unresponsive",
   },
   DataUnreadable: {
-    subject: "cluster",
     level: "bad",
     rule: "critical",
     hasGrace: true,
@@ -174,51 +144,43 @@ const table = {
     command: "skein status",
   },
   WorkerFailing: {
-    subject: "worker",
     level: "warn",
     summary: "{who} {was} failing tasks that succeed on other workers",
   },
-  TaskFailing: { subject: "task", level: "warn", rule: "warning" },
+  TaskFailing: { level: "warn", rule: "warning" },
   ManyTasksFailing: {
-    subject: "cluster",
     level: "warn",
     summary: "The cluster {was} running many failing tasks",
   },
   QueuePaused: {
-    subject: "queue",
     level: "warn",
     hasGrace: true,
     isOfState: true,
     blocksTasks: true,
   },
   MasterAway: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     hasGrace: true,
     summary: "{who} {was} down",
   },
   JournalSlow: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     summary: "{who} {was} waiting for a slow journal",
   },
   EventLoopLag: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     summary: "{who} {was} slow to respond",
   },
   ClockSkew: {
-    subject: "master",
     level: "warn",
     rule: "warning",
     summary: "{who} {was} running with a skewed clock",
     advice: "Run NTP on every master's machine.",
   },
   NoWorker: {
-    subject: "cluster",
     level: "warn",
     hasGrace: true,
     isOfState: true,
@@ -226,14 +188,12 @@ const table = {
     summary: "No worker {was} available for the waiting tasks",
   },
   NothingFits: {
-    subject: "task",
     level: "bad",
     hasGrace: true,
     isOfState: true,
     summary: "Task {who} {was} waiting for a worker that can run it",
   },
   TaskDown: {
-    subject: "task",
     level: "bad",
     rule: "critical",
     blocksTasks: true,
@@ -241,7 +201,6 @@ const table = {
     advice: "Find out why the task has no worker, or why it fails.",
   },
   JobsParked: {
-    subject: "task",
     level: "bad",
     rule: "critical",
     isOfState: true,
@@ -249,13 +208,11 @@ const table = {
     advice: "Find out why the workflow was refused. Then deploy a fix, or roll back.",
   },
   AbortIgnored: {
-    subject: "task",
     level: "warn",
     summary: "An attempt of {who} {was} ignoring its abort",
     advice: "Find out what the attempt is waiting for, or abandon it.",
   },
   WorkStalled: {
-    subject: "queue",
     level: "bad",
     rule: "critical",
     blocksTasks: true,
@@ -263,7 +220,6 @@ const table = {
     advice: "Unblock the work, starting with the oldest job in its way.",
   },
   ServiceShort: {
-    subject: "service",
     level: "bad",
     rule: "warning",
     hasGrace: true,
@@ -271,7 +227,6 @@ const table = {
     summary: "Service {who} {was} short of replicas",
   },
   NoGateway: {
-    subject: "cluster",
     level: "bad",
     rule: "critical",
     hasGrace: true,
@@ -280,14 +235,12 @@ const table = {
     command: "skein gateway",
   },
   TokenEnding: {
-    subject: "owner",
     level: "warn",
     rule: "warning",
     summary: "The last token for {who} {was} expired or about to expire",
     advice: "Create a new token for {who}.",
   },
   ScheduleStopped: {
-    subject: "schedule",
     level: "bad",
     rule: "critical",
     isOfState: true,
@@ -295,7 +248,6 @@ const table = {
     advice: "Fix the schedule so that it can run again.",
   },
   UndoFailing: {
-    subject: "task",
     level: "bad",
     rule: "critical",
     isOfState: true,
@@ -303,7 +255,6 @@ const table = {
     advice: "Remove the cause of the undo's error. Its retries continue.",
   },
   UndoFailed: {
-    subject: "task",
     level: "bad",
     rule: "critical",
     isOfState: true,
@@ -311,20 +262,17 @@ const table = {
     advice: "Find out why the undo failed, and whether to retry it.",
   },
   OutboxWaits: {
-    subject: "cluster",
     level: "bad",
     summary: "The outbox {was} holding rows that did not become jobs",
     advice: "Deploy the missing task, or repair or delete the rejected rows.",
     command: "skein status",
   },
   HookStopped: {
-    subject: "hook",
     level: "bad",
     summary: "Hook {who} {was} unable to run",
     advice: "Fix the hook so that it can run again.",
   },
   TasksHeld: {
-    subject: "cluster",
     level: "bad",
     summary: "The cluster {was} rejecting calls from running tasks",
   },
@@ -342,8 +290,71 @@ export function definitionOf(name: string): AlertDefinition | undefined {
   return isAlertName(name) ? alertTable[name] : undefined;
 }
 
-export function subjectOf(name: string): AlertDefinition["subject"] | undefined {
-  return definitionOf(name)?.subject;
+/** What `about` names. It is "" for the cluster, and the first lost batch for a commit loss. */
+type Subject =
+  | "cluster"
+  | "master"
+  | "worker"
+  | "task"
+  | "queue"
+  | "service"
+  | "schedule"
+  | "hook"
+  | "owner"
+  | "batch";
+
+/** The dashboard needs only this column. Inside the table, it would bring all the texts into the page. */
+const subjects: Readonly<Record<AlertName, Subject>> = {
+  BatchesLost: "batch",
+  FolderDeleted: "master",
+  DiskFull: "master",
+  DatabaseFull: "cluster",
+  DatabaseFilling: "cluster",
+  MemoryFull: "cluster",
+  ArchiveTrouble: "master",
+  StoreFailing: "cluster",
+  BucketShared: "cluster",
+  ResultsWait: "cluster",
+  IdsForgotten: "master",
+  RetentionCut: "cluster",
+  CodeChanged: "master",
+  SnapshotFailing: "master",
+  ClusterCheckpointFailing: "cluster",
+  JournalEngine: "master",
+  JournalStalled: "master",
+  MasterStalled: "master",
+  WorkersSilent: "cluster",
+  WorkerAiling: "worker",
+  WorkerSilent: "worker",
+  DataUnreadable: "cluster",
+  WorkerFailing: "worker",
+  TaskFailing: "task",
+  ManyTasksFailing: "cluster",
+  QueuePaused: "queue",
+  MasterAway: "master",
+  JournalSlow: "master",
+  EventLoopLag: "master",
+  ClockSkew: "master",
+  NoWorker: "cluster",
+  NothingFits: "task",
+  TaskDown: "task",
+  JobsParked: "task",
+  AbortIgnored: "task",
+  WorkStalled: "queue",
+  ServiceShort: "service",
+  NoGateway: "cluster",
+  TokenEnding: "owner",
+  ScheduleStopped: "schedule",
+  UndoFailing: "task",
+  UndoFailed: "task",
+  OutboxWaits: "cluster",
+  HookStopped: "hook",
+  TasksHeld: "cluster",
+};
+
+export function subjectOf(name: string): Subject | undefined {
+  // `isAlertName` would import the table, so the cast relies on the check beside it.
+  return Object.hasOwn(subjects, name) ? subjects[name as AlertName] : undefined;
 }
 
 /** An alert with a Prometheus rule shares its runbook, which has the rule's name. */

@@ -1,7 +1,6 @@
 // The page's only data source: Skein's regular client, with this browser's session. It fails over to another
 // master when its own stops responding.
 
-import { createClient } from "../../../src/client/client.ts";
 import { pageTransport, SkeinError } from "../../../src/client/index.ts";
 import type { Transport } from "../../../src/client/index.ts";
 import { onlyFromMaster } from "../../../src/client/transport.ts";
@@ -10,6 +9,7 @@ import { noteDate } from "./clock.ts";
 import { freshness } from "./freshness.ts";
 import { noteLoggedOut } from "./logged-out.ts";
 import { isMounted, mountedTransport } from "./mount.ts";
+import { createPageClient } from "./page-client.ts";
 import { isSecure, mayUse, sessionHeader } from "./roaming.ts";
 
 const sendToMaster: Transport = async (request) => {
@@ -46,7 +46,7 @@ const retryMs = 4_000;
 /** Retries for longer under one idempotency key, for actions that a second click would duplicate. */
 export const untilDone = { retryMs: 60_000 };
 
-export const client = createClient({
+export const client = createPageClient({
   masters: [location.origin],
   accepts: (origin) => !isMounted && mayUse(origin),
   // Another machine can vanish without closing its connections, and only a probe notices that.

@@ -3,7 +3,7 @@
 
 import type { JobView } from "../../../src/client/index.ts";
 import { isTerm } from "../../../src/protocol/filter-fields.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { apiLimits } from "../../../src/protocol/limits/api.ts";
 
 /** Returns the filters to search with, the most exact first. `tasks` are the known task names. */
 export function callerFilters(text: string, tasks: readonly string[]): string[] {
@@ -16,14 +16,14 @@ export function callerFilters(text: string, tasks: readonly string[]): string[] 
   return [exact, ...named, ...filtersOf(prefixed)].filter(fits);
 }
 
-const fits = (filter: string): boolean => filter.length <= limits.filterCharsMax;
+const fits = (filter: string): boolean => filter.length <= apiLimits.filterCharsMax;
 
 /** Packs the ids into as few filters as the limits allow. */
 function filtersOf(ids: readonly string[]): string[] {
   const groups: string[][] = [];
   for (const id of ids) {
     const last = groups.at(-1);
-    const hasRoom = last && last.length < limits.filterValuesMax;
+    const hasRoom = last && last.length < apiLimits.filterValuesMax;
     if (hasRoom && fits(isTerm("callerId", ...last, id))) last.push(id);
     else groups.push([id]);
   }

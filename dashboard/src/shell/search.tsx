@@ -6,7 +6,7 @@ import { useEffect, useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
 import { jobTitle } from "../../../src/display/shown-command.ts";
 import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { jobLimits } from "../../../src/protocol/limits/jobs.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { labelText, plural, shortId } from "../../../src/text/format.ts";
 import { client } from "../api/client.ts";
@@ -232,7 +232,7 @@ function useTenant(text: string, isSettled: boolean): Hit[] | undefined {
 
 /** The jobs that have a label with this value. It is undefined until the master has responded. */
 function useLabelled(text: string, isSettled: boolean): Hit[] | undefined {
-  const mayBeValue = text !== "" && text.length <= limits.labelCharsMax;
+  const mayBeValue = text !== "" && text.length <= jobLimits.labelCharsMax;
   const { data, error } = useRead({
     key: ["jobs by value", text],
     enabled: mayBeValue && isSettled,

@@ -6,7 +6,7 @@ import type { TaskDetailView } from "../../../src/client/index.ts";
 import { pause } from "../../../src/client/wait.ts";
 import { shellWord } from "../../../src/text/shell/command-line.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
-import { limits } from "../../../src/protocol/limits.ts";
+import { logLimits } from "../../../src/protocol/limits/logs.ts";
 import { hasNoLog } from "../../../src/display/summary-text.ts";
 import { count, plural, shortId, sizeText } from "../../../src/text/format.ts";
 import { client } from "../api/client.ts";
@@ -29,7 +29,7 @@ export interface Line {
 }
 
 /** The page requests this many last lines and keeps twice as many. `skein logs` shows the rest. */
-const tail = limits.logTailLinesMax;
+const tail = logLimits.logTailLinesMax;
 const linesMax = 2 * tail;
 const charsMax = 16_000_000;
 const lineMax = 20_000;
@@ -285,7 +285,7 @@ class LineAssembler {
     this.#rest[stream] = lines.pop() ?? "";
     for (const line of lines) this.#push(stream, line);
     // The master splits longer lines too.
-    if (this.#rest[stream].length >= limits.logLineBytesMax) this.#endLine(stream);
+    if (this.#rest[stream].length >= logLimits.logLineBytesMax) this.#endLine(stream);
     // Allow for one unfinished line per stream, which may have merged with the next.
     this.#isCut ||= this.#lines.length >= tail - 2;
     this.#dropFirst();

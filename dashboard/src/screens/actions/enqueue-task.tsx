@@ -5,7 +5,7 @@ import type { Client, JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
 import { JsonText, stringifyExact } from "../../../../src/text/exact-json.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { jobLimits } from "../../../../src/protocol/limits/jobs.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
@@ -80,7 +80,7 @@ function EnqueueForm({ tasks, copy }: { readonly tasks: readonly string[]; reado
   const [task, setTask] = useState(tasks.length === 1 ? (tasks[0] ?? "") : "");
   const [text, setText] = useState(copy?.input.kind === "copied" ? copy.input.text : "");
   const [typedId, setTypedId] = useState("");
-  const checked = useMemo(() => checkJson(text, limits.enqueueInputBytesMax), [text]);
+  const checked = useMemo(() => checkJson(text, jobLimits.enqueueInputBytesMax), [text]);
   const sending = useSending<Enqueued>();
   if (sending.outcome) return <EnqueueOutcome {...sending.outcome} onBack={sending.reset} />;
   // A pasted id often ends in a space, which nobody sees and which would make it another id.

@@ -4,7 +4,7 @@
 import { isRounded, isWhole } from "../../../../src/text/exact-json.ts";
 import { stringifyExact } from "../../../../src/text/exact-json.ts";
 import { parseSpelled } from "../../../../src/protocol/data/spellings.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { clientLimits } from "../../../../src/protocol/limits/clients.ts";
 import { count, sizeText } from "../../../../src/text/format.ts";
 
 export type CheckedJson =
@@ -67,8 +67,8 @@ function checkNumber(scan: Scan, digits: string): void {
 }
 
 function scanMembers(scan: Scan, depth: number): void {
-  if (depth > limits.nestingMax) {
-    throw new SyntaxError(`The value is nested deeper than ${limits.nestingMax} levels.`);
+  if (depth > clientLimits.nestingMax) {
+    throw new SyntaxError(`The value is nested deeper than ${clientLimits.nestingMax} levels.`);
   }
   const close = scan.text[scan.at++] === "{" ? "}" : "]";
   const keys = new Set<string>();

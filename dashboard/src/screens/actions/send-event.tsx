@@ -3,7 +3,7 @@
 import { useMemo, useState } from "react";
 import type { Client } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { flowLimits } from "../../../../src/protocol/limits/flows.ts";
 import type { EventOutcome } from "../../../../src/protocol/model/steps.ts";
 import { shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
@@ -81,7 +81,7 @@ function EventForm(target: Target) {
 }
 
 function checkValue(text: string): CheckedJson {
-  const checked = checkJson(text, limits.jobEventBytesMax);
+  const checked = checkJson(text, flowLimits.jobEventBytesMax);
   if (checked.kind === "invalid" || checked.json !== "null") return checked;
   const problem = "An event’s value cannot be null, which ctx.waitFor returns on a timeout.";
   return { kind: "invalid", problem };

@@ -4,7 +4,7 @@ import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import type { AnyView } from "../../../../src/client/index.ts";
 import type { ServiceVersionView } from "../../../../src/client/index.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { serviceLimits } from "../../../../src/protocol/limits/services.ts";
 import { newestVersion } from "../../../../src/display/service-text.ts";
 import { plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
@@ -150,7 +150,7 @@ function Scale({ service, onClose }: FormProps) {
         type="number"
         required
         min={least}
-        max={limits.replicasMax}
+        max={serviceLimits.replicasMax}
         value={value}
         onChange={(event) => set(event.target.value)}
       />

@@ -4,7 +4,7 @@
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { fileOf, type FileRef } from "../../../../src/protocol/data/values.ts";
-import { limits } from "../../../../src/protocol/limits.ts";
+import { jobLimits } from "../../../../src/protocol/limits/jobs.ts";
 import { count, plural, sizeText } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { downloadName, percent } from "../../ui/format.ts";
@@ -24,7 +24,7 @@ export function TaskFiles({ result }: { readonly result: unknown }) {
       ? fileOf({ $skein: "File", name: "result", ...reference })
       : undefined;
   const isJson = stored?.encoding === "json";
-  const isTooLarge = isJson && stored.size > limits.searchedResultBytesMax;
+  const isTooLarge = isJson && stored.size > jobLimits.searchedResultBytesMax;
   const inner = useQuery({
     queryKey: ["files", stored?.hash],
     enabled: isJson && !isTooLarge,
