@@ -61,6 +61,14 @@ test("a master serves the files that npm packs, except those that git does not t
   expect(paths.filter((path) => !served.has(path) && !untracked.includes(path))).toEqual([]);
 });
 
+test("the dashboard's scripts are at most 250 kB, packed", () => {
+  const scripts = paths.filter((path) => /^dist\/dashboard\/assets\/.*\.js\.gz$/.test(path));
+  const sizes = scripts.map((path) => readFileSync(join(installed, path)).length);
+  expect(sizes.reduce((a, b) => a + b, 0)).toBeLessThan(250_000);
+  // A page could not load a second script after its master has died.
+  expect(scripts).toHaveLength(1);
+});
+
 test("it has every file of deploy that git tracks", () => {
   const tracked =
     spawnSync("git", ["ls-files", "deploy"], { cwd: root, encoding: "utf8" }).stdout ?? "";

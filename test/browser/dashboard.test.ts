@@ -1,8 +1,7 @@
 // Tests the dashboard of a real cluster in a real browser.
 
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeLogMissing, encodeLogRecord } from "../../src/protocol/log-record.ts";
@@ -15,16 +14,6 @@ import {
   type Appearance,
 } from "./dashboard.fixture.ts";
 import { masterHeaders } from "../../src/protocol/responses.fixture.ts";
-
-const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
-
-test("its scripts are at most 250 kB, packed", () => {
-  const scripts = readdirSync(assets).filter((name) => name.endsWith(".js.gz"));
-  const sizes = scripts.map((name) => readFileSync(`${assets}/${name}`).length);
-  expect(sizes.reduce((a, b) => a + b, 0)).toBeLessThan(250_000);
-  // A page could not load a second script after its master has died.
-  expect(scripts).toHaveLength(1);
-});
 
 describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chromium)", () => {
   let dashboard: Dashboard;
