@@ -56,7 +56,10 @@ export class Buildah implements AsyncDisposable {
       .Entrypoint;
     const run = ["run", ...runtimeFlags, ...flags, name, "--", ...entrypoint, ...command];
     const network = `--net=/proc/${host.machine.pid}/ns/net`;
-    const child = spawn("nsenter", [network, "buildah", ...this.#storage, ...run]);
+    // As with `docker run` without -i, the container's stdin is empty.
+    const child = spawn("nsenter", [network, "buildah", ...this.#storage, ...run], {
+      stdio: ["ignore", "pipe", "pipe"],
+    });
     const container = {
       output: "",
       exited: once(child, "close").then(() => child.exitCode),
