@@ -13,3 +13,7 @@ test("payments and seats are right in the seeds that once failed", async () => {
 test("equal children that a workflow submits at once keep their results in a replay", async () => {
   expect(failuresIn(await runSeeds([27_011_324]))).toEqual([]);
 });
+
+test("a recovery skips an order whose transfer was marked as failed, although its gift was once retried by hand", async () => {
+  expect(failuresIn(await runSeeds([232_713_082_086]))).toEqual([]);
+});

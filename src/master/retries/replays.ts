@@ -10,7 +10,7 @@ import { outsideSteps, type StepRecord } from "../../protocol/model/steps.ts";
 import { count, shortId } from "../../text/format.ts";
 import { decisionOn } from "../lineage/decisions.ts";
 import type { Decision } from "../lineage/lineage.ts";
-import { failedTasks } from "../lineage/load.ts";
+import { failedTasks, jobWithId } from "../lineage/load.ts";
 import type { Master } from "../wiring/parts.ts";
 import { failureOf, remedyText, replayedIn, type Replayed } from "../records/replay-advice.ts";
 import { lastRunOf, type Run } from "./chain.ts";
@@ -87,8 +87,7 @@ async function replayOfTask(
   const invoked = unfinishedInvokes(recordsForRetry(records));
   for (const record of invoked) {
     const last = await lastRunOf(master, record);
-    // A manual retry may have completed the child with which the task has failed.
-    const isNew = last?.state !== "succeeded" || !last.spec.childOf;
+    const isNew = last?.state !== "succeeded" || (await isLateSuccess(master, job, last));
     const call = record.call?.submit?.step ?? record.name;
     if (isNew) children.push({ call, replay: last && (await replayOfChild(master, last)) });
   }
@@ -108,6 +107,16 @@ async function replayOfTask(
   const outcomes = [...below, ...(replayed ? [{ job: job.id, replayed, isOnlyTask }] : [])];
   const isFutile = isOfChild === true || replayed?.isCause === true;
   return outcomes.length > 0 ? { outcomes, isFutile } : undefined;
+}
+
+/**
+ * Whether a manual retry may have completed the child with which the job has failed. If it had ended before the job was
+ * created, the job has only ever seen its success.
+ */
+async function isLateSuccess(master: Master, { id }: Source, last: Run): Promise<boolean> {
+  if (last.spec.childOf) return false;
+  const job = await jobWithId(master.archive, id);
+  return !job || !last.ended || Date.parse(last.ended) >= Date.parse(job.created);
 }
 
 async function replayOfChild(master: Master, last: Run): Promise<Replay | undefined> {

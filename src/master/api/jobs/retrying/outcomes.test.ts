@@ -78,6 +78,28 @@ describe.each(Object.entries(decisions))("a job that was %s", (decision, decide)
     expect(await retryInBulk(parent)).toMatchObject(refusalOf("to fail again"));
   });
 
+  test("keeps a parent out of a bulk retry if a manual retry had completed a sibling before that parent began", async () => {
+    const first = await submit("campaign");
+    const sibling = await failed(await childOf(first, "post", "submitted"));
+    await failWith(first, { message: "no" });
+    await succeed(world, (await retry(sibling)).id);
+    await world.pass(10);
+    const parent = (await retry(first)).id;
+    await childOf(parent, "post", "submitted");
+    await decide(await childOf(parent, "post", "submitted"));
+    await failWith(parent, { message: "no" });
+    expect(await retryInBulk(parent)).toMatchObject(refusalOf("to fail again"));
+  });
+
+  test("lets a bulk retry take a parent that may have failed with a sibling that was completed since", async () => {
+    const parent = await submit("campaign");
+    const sibling = await failed(await childOf(parent, "post", "submitted"));
+    await decide(await childOf(parent, "campaign", "submitted"));
+    await failWith(parent, { message: "no" });
+    await succeed(world, (await retry(sibling)).id);
+    expect(await retryInBulk(parent)).toMatchObject({ ok: true });
+  });
+
   test("keeps a parent out of a bulk retry if the step that has submitted it has ended that parent", async () => {
     const parent = await submit("campaign");
     const body = { spec: { task: "post", code }, inputs: [null] };
