@@ -9,3 +9,7 @@ it.each([
 ])("the simulator finds nothing wrong in seed %i", async (seed) => {
   await expectSeedsToPass([seed]);
 });
+
+it.fails("an enqueue is compared with a job whose end the journal has rejected", async () => {
+  await expectSeedsToPass([6_711_475]);
+});
