@@ -5,11 +5,7 @@ import { expectSeedsToPass } from "./seeds.ts";
 
 it.each([
   436, 5_013, 2_000_017, 2_000_035, 2_000_095, 2_000_172, 2_000_228, 3_093_010, 3_977_091,
-  4_593_010, 6_000_195, 6_000_351, 7_093_017,
+  4_593_010, 6_000_195, 6_000_351, 6_711_475, 7_093_017,
 ])("the simulator finds nothing wrong in seed %i", async (seed) => {
   await expectSeedsToPass([seed]);
-});
-
-it.fails("an enqueue is compared with a job whose end the journal has rejected", async () => {
-  await expectSeedsToPass([6_711_475]);
 });

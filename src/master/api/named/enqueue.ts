@@ -5,7 +5,9 @@
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { roomForCall } from "../../../core/flows/flow.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import { findKey } from "../../../core/jobs/keys.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
+import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import { checkPublisher } from "../../../core/topics/sharing.ts";
 import { present } from "../../../core/invariants.ts";
@@ -437,7 +439,8 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
       sending.done();
     };
     const isOfTry = request.key !== null && !member.key;
-    if (isOfTry && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
+    if (isUncompared(master, request, submitted)) finish(changing("has just changed"));
+    else if (isOfTry && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
       void earlierOutcome(context, member.id, submitted).then(finish);
     else finish(answerOf(context, wanted, submitted));
   };
@@ -451,6 +454,19 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
       answered,
       sequence && { sequence },
     );
+}
+
+/**
+ * Whether the core has found a job for an id that was free when the member was looked up. That happens if the journal
+ * has rejected the batch that freed the id, and such a job may have any input or tenant (I26).
+ */
+function isUncompared(
+  { loop }: ApiContext["master"],
+  { key }: { readonly key: RequestKey | null },
+  submitted: Submitted,
+): boolean {
+  if (!submitted.ok || submitted.isNew || submitted.skipped) return false;
+  return key === null || !loop.peek((state) => findKey(state, key)?.ok);
 }
 
 /** A task that feeds a full queue is not stalled for as long as that queue drains (P12). */

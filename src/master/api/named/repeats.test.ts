@@ -6,6 +6,7 @@ import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { refused } from "../../deciding/loop/one-batch.fixture.ts";
 import { ApiWorld, type Asked } from "../api-world.fixture.ts";
 import { fail as failAttempt, running } from "../jobs/flow-world.fixture.ts";
 
@@ -138,6 +139,22 @@ test.each([false, true])("a cancelled job's id needs reuseId (retired: %s)", asy
   if (gone) retire(jobId);
   const calls = [{}, { keepFirst: true }, { input: 2, reuseId: true }, { input: 3, reuseId: true }];
   expect(await outcomes(...calls)).toEqual([cancelled, "duplicate", "created", otherInput]);
+});
+
+test("a job is compared although the journal has rejected the batch that ended it", async () => {
+  await create({ input: 1, delay: "1h" });
+  const rejection = Promise.withResolvers<typeof refused>();
+  const append = vi.spyOn(world.journal, "append").mockReturnValueOnce(rejection.promise);
+  const cancel = world.post(`${path}/cancel`);
+  await expect.poll(() => append).toHaveBeenCalled();
+  const proposed = vi.spyOn(world.master.loop, "request");
+  const call = { input: 2, reuseId: true };
+  const during = outcomes(call);
+  await expect.poll(() => proposed).toHaveBeenCalled();
+  rejection.resolve(refused);
+  expect((await cancel).json).toMatchObject({ code: "journal_full" });
+  await world.pass(5_000);
+  expect([await during, await outcomes(call)]).toEqual([["stalled"], [otherInput]]);
 });
 
 test("a deleted job's id is free for any input and tenant", async () => {
