@@ -87,18 +87,31 @@ export class History {
     return exempt("new winner", edits.some(changesEnd));
   }
 
+  /** Whether a rollback has brought back an unfinished call that the job has continued without. */
+  get revivesOpenCall(): boolean {
+    return this.editsBehind.some((edit) => this.#revives(edit));
+  }
+
   /** Whether an undeclared call comes before a recorded one, which it did not precede. */
   #inserts(edit: Edit): boolean {
-    const { added } = this.#version.declaration;
-    const now = this.#namesAt(edit).filter((name) => !isListed(added, name));
-    const recorded = this.#recordedAt(edit);
-    const kept = recorded.filter((name) => now.includes(name));
-    if (kept.some((name, i) => name !== now[i])) return true;
-    // A rollback brings back a call that the job has continued without.
-    if (kept.some((name) => name !== recorded.at(-1) && !this.#endedInTurn(name))) return true;
+    const { now, recorded, kept } = this.#callsAt(edit);
+    if (kept.some((name, i) => name !== now[i]) || this.#revives(edit)) return true;
     const hasContinued = recorded.includes(edit.site) && recorded.at(-1) !== this.calls.at(-1);
     const isOpen = (name: string) => !this.#records.some((one) => one.name === name && isEnd(one));
     return hasContinued && (kept.length < now.length || kept.filter(isExtra).some(isOpen));
+  }
+
+  #revives(edit: Edit): boolean {
+    const { recorded, kept } = this.#callsAt(edit);
+    return kept.some((name) => name !== recorded.at(-1) && !this.#endedInTurn(name));
+  }
+
+  /** The undeclared calls that the code makes at an edit, the recorded ones, and those that are both. */
+  #callsAt(edit: Edit): Record<"now" | "recorded" | "kept", string[]> {
+    const { added } = this.#version.declaration;
+    const now = this.#namesAt(edit).filter((name) => !isListed(added, name));
+    const recorded = this.#recordedAt(edit);
+    return { now, recorded, kept: recorded.filter((name) => now.includes(name)) };
   }
 
   /** Whether an undeclared call is gone, and no call that is known to have followed it remains. */

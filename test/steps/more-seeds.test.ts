@@ -14,6 +14,12 @@ test.each([1, 2, 3, 4, 5, 6, 7])(
   },
 );
 
+test("a job whose unfinished wait a rollback has brought back continues as its hint says", async () => {
+  const { differences, subject } = await checkSeed(232_713_082_915);
+  expect(differences).toEqual([]);
+  expect(subject.classes).toContain("remedy hint");
+});
+
 test("the steps of 0.7.0 have wrong effects even without a fault", async () => {
   using release = installRelease("0.7.0");
   const file = join(release.folder, "dist/worker/slots/steps/step-run.js");

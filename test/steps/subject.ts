@@ -121,6 +121,8 @@ export class Subject implements Stage, Run {
     } else {
       const declaration = declarationIn(hint, this.plan.edits, code);
       if (declaration) this.#deploys.declare(declaration);
+      else if (accepted && history.revivesOpenCall && hint.includes("rolled back"))
+        this.#deploys.restore(accepted);
       else this.end = { failure: `the hint fits no change: ${hint}` };
       this.classes.add("remedy hint");
     }

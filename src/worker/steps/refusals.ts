@@ -76,6 +76,7 @@ export function otherCalls(missing: string[], made: string[]): SkeinError {
     `If a deploy has added ${those} here, and this job should run ${those} now: changes: { added: ${list(made, { isOfLoops: true })} }.`,
     `To let this job skip ${those} instead: changes: { skipped: { ${quoted(ofCurrent ?? loopOf(current))}: VALUE } }.`,
     `If ${names(missing)} ${missing.length > 1 ? "were" : "was"} removed: changes: { removed: ${list(missing)} }.`,
+    "If you have rolled back, deploy the code that this job last ran on instead.",
   ];
   const hint = `Declare the change in the task's definition. ${choices.filter(Boolean).join(" ")} ${sameCode}`;
   return refusal("replay_diverged", message, hint);
