@@ -30,7 +30,7 @@ const booking = (more = {}) =>
   });
 
 /** Runs a first attempt, and lets the day pass. */
-async function begun(first: object) {
+async function begun(first: object, sent = json) {
   const records: StepRecord[] = [];
   const recordsAtEffect: StepRecord[] = [];
   const inputs: unknown[] = [];
@@ -66,7 +66,7 @@ async function begun(first: object) {
         endWithValue: () => resolve("succeeded"),
       } as unknown as AttemptHost;
       const job = { name, labels: {}, finalErrors: [], stepsVersion: 2, isCached };
-      const given = { input: json, attempt, failures, startedAt: 0, job };
+      const given = { input: sent, attempt, failures, startedAt: 0, job };
       const task = { name, input, run, undo, [skeinCurrent]: true } as never;
       new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);
     });
@@ -190,6 +190,17 @@ test("a deploy that changes a field's type and its value parks the job and its u
   expect(await next(schema)).toMatch(refusal);
   expect(await next(schema, asUndo)).toMatch(refusal);
   expect(inputs).toHaveLength(1);
+});
+
+test.each([
+  ["42", /^succeeded/],
+  ["9007199254740993", /replay_diverged/],
+])("a deploy makes a number of the text %s only if it keeps its digits", async (id, end) => {
+  const { next } = await begun(
+    z.object({ guests, id: z.string() }),
+    JSON.stringify({ guests: [], id }),
+  );
+  expect(await next(z.object({ guests, id: z.coerce.number() }))).toMatch(end);
 });
 
 test("a part that cannot be restored parks the job and its undo before they are called", async () => {

@@ -38,7 +38,8 @@ export class InputOverlay {
     if (this.#isDeployed && kind !== was && fresh !== undefined) {
       this.hasNewParts = true;
       // The steps so far have used the recorded value, so the new one must be equivalent.
-      const isEquivalent = recorded === given && isConversion(recorded, fresh);
+      const isEquivalent =
+        recorded === given && isConversion(recorded, fresh) && !mayBeRounded(fresh);
       return recorded === undefined || isEquivalent ? fresh : this.#differs(path, fresh);
     }
     if (needsSchema(recorded)) return this.#differs(path, fresh);
@@ -116,6 +117,11 @@ function withFields(owner: object, fields: ReadonlyMap<string, unknown>): object
   const copy = { ...owner, ...Object.fromEntries(fields) };
   for (const [name, value] of fields) if (value === undefined) Reflect.deleteProperty(copy, name);
   return frozenLike(owner, Object.setPrototypeOf(copy, Reflect.getPrototypeOf(owner)));
+}
+
+/** Such a number may stand for another id than the text that it was parsed from. */
+function mayBeRounded(value: unknown): boolean {
+  return typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER;
 }
 
 function frozenLike(original: unknown, copy: object): object {
