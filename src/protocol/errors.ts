@@ -224,7 +224,7 @@ export const errorKinds = {
     5,
     false,
     "Not yet supported by this cluster",
-    "Upgrade all masters. `skein master list` shows their versions.",
+    "Upgrade all masters, and remove any cap on the feature level. `skein master list` shows their versions.",
   ),
   worker_away: kind(
     503,
