@@ -95,6 +95,15 @@ function openPool(): LinkPool {
   return pool;
 }
 
+/** Counts those of one pool, because the producers of earlier tests live on, and their links may close at any time. */
+function closedLinksOf(pool: LinkPool): () => number {
+  const changed = vi.spyOn(pool, "onChange");
+  return () => {
+    const links = new Set(changed.mock.calls.map(([link]) => link));
+    return [...links].filter(({ state }) => state === "closed").length;
+  };
+}
+
 /** Repeats a call until it has bypassed HTTP. */
 async function untilLinked(call: () => Promise<unknown>): Promise<void> {
   await vi.waitUntil(async () => {
@@ -433,12 +442,12 @@ test("a load balancer that keeps choosing standbys does not put the link off for
   const now = vi.spyOn(performance, "now");
   const refusal = vi.spyOn(world.api.links, "refusal");
   refusal.mockReturnValue(new SkeinError("not_leading", "This is a standby."));
-  const closed = vi.spyOn(Link.prototype, "close");
+  const closed = closedLinksOf(links);
   for (let tries = 1; tries <= 8; tries++) {
     now.mockReturnValue(start + 2_001 * tries);
     links.offered();
     void links.send(enqueueRequest());
-    await expect.poll(() => closed, { interval: 1 }).toHaveBeenCalledTimes(tries);
+    await expect.poll(closed, { interval: 1 }).toBe(tries);
   }
 });
 
@@ -648,11 +657,12 @@ test("a link is not trusted after a long pause, as in a thawed function", async 
 test("heartbeats keep an idle link open at both ends, until it has been unused for an hour", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  const [pool, closed] = [openPool(), vi.spyOn(Link.prototype, "close")];
+  const pool = openPool();
+  const closed = closedLinksOf(pool);
   await pool.send(enqueueRequest());
   for (let heartbeats = 0; heartbeats < 10; heartbeats++) {
     const { pings } = relay.seen;
-    while (relay.seen.pings < pings + 2 && closed.mock.calls.length === 0) {
+    while (relay.seen.pings < pings + 2 && closed() === 0) {
       if (relay.seen.pings === pings) vi.advanceTimersToNextTimer();
       await sleep(5);
     }
@@ -660,7 +670,7 @@ test("heartbeats keep an idle link open at both ends, until it has been unused f
   }
   expect([(await pool.send(enqueueRequest()))?.status, relay.seen.upgrades]).toEqual([200, 1]);
   vi.advanceTimersByTime(unusedMsMax + heartbeatMs);
-  expect(closed).toHaveBeenCalled();
+  expect(closed()).toBe(1);
 });
 
 test("a revoked token fails with its reason", async () => {
