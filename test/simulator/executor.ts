@@ -378,6 +378,7 @@ export class SimSlot implements Slot {
     const outgrows = world.memory?.outgrows(this.job, next.task, next.attempt);
     const own = outgrows ? endReasons.outOfMemory.code : codeOf(input, next.attempt);
     const code = late ? endReasons.runTimeout.code : own;
+    if (world.work && code === 0) world.work.requiredMs += input.run / world.workers.length;
     this.#cancelEnd = process.clock.after(late ? runMs : input.run, () => this.#end(code));
   }
 

@@ -278,12 +278,12 @@ export class World {
     }
   }
 
-  /** The time that rates impose depends only on the workload, so it does not count against the bound. */
+  /** The time that the workload itself requires does not count against the bound. */
   *#settle(): Generator<void, boolean> {
     for (let leftMs = this.apps ? appSettleMs : settleMs; leftMs > 0;) {
-      const before = this.work?.ratedMs ?? 0;
+      const before = this.work?.requiredMs ?? 0;
       if (yield* this.#until(this.timeline.now + leftMs, () => isSettled(this))) return true;
-      leftMs = (this.work?.ratedMs ?? 0) - before;
+      leftMs = (this.work?.requiredMs ?? 0) - before;
     }
     return false;
   }

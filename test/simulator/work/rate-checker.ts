@@ -104,7 +104,7 @@ export class RateChecker {
       const isPaidLater = jobs.get(job)?.spec.gang === true && times.at(-1) === time;
       times.push(time);
       counts.ratedStarts++;
-      this.#work.ratedMs += rate.perMs / rate.count;
+      this.#work.requiredMs += rate.perMs / rate.count;
       if (isPaidLater) continue;
       for (const [i, since] of times.entries()) {
         const [starts, spanMs] = [times.length - i, time - since];

@@ -31,8 +31,8 @@ export class SimWork {
     ...{ hooks: 0, ratedStarts: 0, runs: 0, skippedRuns: 0, missedRuns: 0 },
     ...{ firstRounds: 0, laterRounds: 0, excusedRounds: 0, gangReservations: 0 },
   };
-  /** The time that rates have imposed on the tasks that started. */
-  ratedMs = 0;
+  /** The time that the workload itself has required: for rates, and for the attempts that were to succeed. */
+  requiredMs = 0;
   readonly #api: SimApi;
   readonly #waiting = new Map<number, ((end: string) => void)[]>();
   /** When each thing that `#watch` finds was first seen. */
