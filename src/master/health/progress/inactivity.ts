@@ -108,8 +108,9 @@ export class InactivityTracker {
     const attempts = this.attempts(state).map((one) => {
       const inactivity = this.#measure(state, one, passedMs, collector);
       if (inactivity.hasProgressed) collector.note(one.job, one.worker.number);
-      collector.noteHolds(state, one.job.number, one.task);
-      return { ...one, inactivity };
+      const { job, task, worker, isQueued } = one;
+      collector.noteHolds(state, job.number, task);
+      return { job, task, worker, isQueued, inactivity };
     });
     for (const [number, tasks] of this.#byJob) {
       for (const [task, { poll }] of tasks)
@@ -159,7 +160,9 @@ export class InactivityTracker {
     const isReplaced = inactivity.attempt !== attempt;
     if (isReplaced) {
       inactivity.attempts++;
-      Object.assign(inactivity, { attempt, assignedMs: 0, awaited: [] });
+      inactivity.attempt = attempt;
+      inactivity.assignedMs = 0;
+      inactivity.awaited = [];
     } else inactivity.assignedMs += passedMs;
     const inactiveMs = inactivity.ms + passedMs;
     if (isQueued) inactivity.lostMs = 0;
@@ -178,15 +181,12 @@ export class InactivityTracker {
     // However its wait has ended, the attempt needs time to continue.
     if (hasProgressed || ended.length > 0)
       Object.assign(inactivity, { ms: 0, lostMs: 0, attempts: 1, awaited: [] });
-    const hasPrinted = isFresh("printedAt");
-    Object.assign(inactivity, {
-      saved,
-      signs,
-      hasProgressed,
-      hasPrinted,
-      hasNewProgress: false,
-      poll: this.#polls,
-    });
+    inactivity.hasPrinted = isFresh("printedAt");
+    inactivity.hasProgressed = hasProgressed;
+    inactivity.hasNewProgress = false;
+    inactivity.saved = saved;
+    inactivity.signs = signs;
+    inactivity.poll = this.#polls;
     const awaited = firstFew(this.#awaitedBy(job, task));
     inactivity.awaitedAgeMs = awaited.length > 0 ? 0 : inactivity.awaitedAgeMs + passedMs;
     // A wait that has timed out may be repeated, and otherwise the attempt needs time to continue.
@@ -196,10 +196,7 @@ export class InactivityTracker {
   }
 
   #inactivityOf(job: number, task: number): Inactivity {
-    const tasks = this.#byJob.get(job) ?? new Map<number, Inactivity>();
-    const inactivity = tasks.get(task) ?? newInactivity();
-    this.#byJob.set(job, tasks.set(task, inactivity));
-    return inactivity;
+    return this.#byJob.getOrInsertComputed(job, newTasks).getOrInsertComputed(task, newInactivity);
   }
 
   *#awaitedBy({ number, flow }: Job, task: number): Generator<number> {
@@ -228,16 +225,26 @@ export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () 
   return first;
 }
 
+function newTasks(): Map<number, Inactivity> {
+  return new Map();
+}
+
 function newInactivity(): Inactivity {
-  const times = { assignedMs: 0, ms: 0, lostMs: 0, awaitedAgeMs: 0 };
-  const signs = {
-    saved: "",
-    signs: {},
+  return {
+    attempt: 0,
+    assignedMs: 0,
+    ms: 0,
+    attempts: 0,
+    lostMs: 0,
     hasProgressed: false,
     hasPrinted: false,
     hasNewProgress: false,
+    awaited: [],
+    awaitedAgeMs: 0,
+    saved: "",
+    signs: {},
+    poll: 0,
   };
-  return { attempt: 0, attempts: 0, awaited: [], poll: 0, ...times, ...signs };
 }
 
 function isReady({ jobs }: State, number: number, task: number): boolean {

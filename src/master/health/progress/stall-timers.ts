@@ -189,8 +189,10 @@ class Blockers {
   readonly slowest: Lookup;
   readonly timeout: Lookup;
   readonly printing: Lookup;
+  readonly #waits: WaitsFor;
 
   constructor(waits: WaitsFor, heads: readonly Node[], usual: UsualDurations) {
+    this.#waits = waits;
     const graph = (this.graph = new WaitGraph(waits, heads));
     const ofAttempts = (valueOf: (attempt: Attempt) => number | undefined) =>
       graph.greatest((node) => (isStarted(node) ? valueOf(node.attempt) : undefined));
@@ -220,7 +222,9 @@ class Blockers {
   /** The attempts that use up the limit for which this work waits. */
   holders(node: WorkNode): Attempt[] {
     const { waitsFor = [] } = this.graph.statusOf(node);
-    return waitsFor.flatMap((one) => (one.kind === "group" ? one.attempts : []));
+    return waitsFor.flatMap((one) =>
+      one.kind === "group" ? this.#waits.attemptsIn(one.name) : [],
+    );
   }
 }
 

@@ -42,7 +42,7 @@ export type WorkNode =
 
 export type Node =
   | WorkNode
-  | { readonly kind: "group"; readonly attempts: readonly Attempt[]; readonly isMoving: boolean };
+  | { readonly kind: "group"; readonly name: string; readonly isMoving: boolean };
 
 export interface WaitSnapshot {
   readonly state: State;
@@ -115,7 +115,8 @@ export class WaitsFor implements Graph<Node> {
       case "limit":
         return this.#ofLimit(node.bucket);
       case "group":
-        return node.isMoving ? moving : { waitsFor: node.attempts.map((one) => this.attempt(one)) };
+        if (node.isMoving) return moving;
+        return { waitsFor: this.attemptsIn(node.name).map((one) => this.attempt(one)) };
     }
   };
 
@@ -316,9 +317,10 @@ export class WaitsFor implements Graph<Node> {
   /** Leaves out the groups that have no attempt, unless one has just finished. */
   #groups(...names: readonly string[]): Node[] {
     return names.flatMap((name) => {
-      const [attempts, isMoving] = [this.attemptsIn(name), this.#snapshot.recent.groups.has(name)];
-      if (attempts.length === 0 && !isMoving) return [];
-      return this.#node<Node>(`group ${name}`, () => ({ kind: "group", attempts, isMoving }));
+      const isMoving = this.#snapshot.recent.groups.has(name);
+      // While everything moves, a poll need not sort thousands of attempts into their groups.
+      if (!isMoving && this.attemptsIn(name).length === 0) return [];
+      return this.#node<Node>(`group ${name}`, () => ({ kind: "group", name, isMoving }));
     });
   }
 
