@@ -57,7 +57,7 @@ const hiddenUnsent = /\{("[^"\\]*"):(\{"\$skein":"Unsent","of":\[[^\]{]*\]\}),\1
 
 /** 2 ** 53 has 16 digits, and begins with 9. */
 export function hasLongDigits(json: string): boolean {
-  return /(?:^|[^\d."])(?:9|\d\d)\d{15}/.test(json);
+  return json.length >= 16 && /(?:^|[^\d."])(?:9|\d\d)\d{15}/.test(json);
 }
 
 /** Whether the text has a type that JSON.parse would not restore. */
